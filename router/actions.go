@@ -8,21 +8,10 @@ import (
 	"stockade/allocator"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
-	"stockade/shard/shardrpc"
 )
 
-// upgraded refuses what shards only know since format 4.
-func (r *core) upgraded() error { return r.knows(format.Receipts) }
-
-// knows refuses what shards only know since a format, if the cluster uses an earlier one.
-func (r *core) knows(since format.Version) error {
-	if r.members.Cluster().Format >= since {
-		return nil
-	}
-	return &Unavailable{Reason: shardrpc.ReasonNotReady, Local: true}
-}
-
-// ActAsync does something with a reservation. All actions but a return without a key can be repeated.
+// ActAsync applies an action, such as a confirm or a cancel, to a reservation. Every action is safe to retry, except a
+// return without an idempotency key.
 func (r *reservations) ActAsync(ctx context.Context, a *api.Action, done func(allocator.Result, error)) Pending {
 	p, err := r.action(a)
 	if err != nil {
@@ -41,8 +30,8 @@ func (r *reservations) Act(ctx context.Context, a *api.Action) (allocator.Result
 	return r.askAndWait(ctx, anyOther, p)
 }
 
-// action encodes an action for the shard in its reservation's ID. The error is an *Invalid, or that of an ID
-// that no shard of this cluster has made.
+// actionProposal encodes an action for the shard that the reservation ID names. It returns an *Invalid for an
+// invalid action, the error of parseID for a bad ID, and an *Unavailable if the action needs a newer format.
 func (r *reservations) action(a *api.Action) (*proposal, error) {
 	id, err := r.parseID(a.ID)
 	if err != nil {
@@ -86,16 +75,28 @@ func (r *reservations) action(a *api.Action) (*proposal, error) {
 	return p, nil
 }
 
-func (r *reservations) changeCommand(a *api.Action, id allocator.ReservationID, lines []allocator.Line, choice *choice) (*allocator.Change, error) {
+// changeCommand builds the command that changes an open reservation. search is nil unless a line is flexible.
+func (r *reservations) changeCommand(
+	a *api.Action, id allocator.ReservationID, lines []allocator.Line, choice *choice,
+) (*allocator.Change, error) {
 	if err := r.upgraded(); err != nil {
 		return nil, err
 	}
 	cmd := &allocator.Change{
-		Key: r.hash.key(domainChange, id.String(), a.IdempotencyKey), KeyTime: keyTime(a.IdempotencyKey), ID: id, IfMatch: uint64(a.Revision),
-		TTL: allocator.Millis(a.TTLSeconds) * 1000, Buyer: r.hash.buyer(a.BuyerID), BuyerID: a.BuyerID, HasReference: a.Reference != nil, Lines: lines,
+		Key:          r.hash.key(domainChange, id.String(), a.IdempotencyKey),
+		KeyTime:      keyTime(a.IdempotencyKey),
+		ID:           id,
+		IfMatch:      uint64(a.Revision),
+		TTL:          allocator.Millis(a.TTLSeconds) * 1000,
+		Buyer:        r.hash.buyer(a.BuyerID),
+		BuyerID:      a.BuyerID,
+		HasReference: a.Reference != nil,
+		Lines:        lines,
 	}
 	if choice != nil {
-		cmd.Choice, cmd.InStock, choice.holds = true, choice.there(lines), true
+		cmd.Choice = true
+		cmd.InStock = choice.there(lines)
+		choice.holds = true
 	}
 	if cmd.HasReference {
 		cmd.Reference = *a.Reference
@@ -107,7 +108,11 @@ func (r *reservations) changeCommand(a *api.Action, id allocator.ReservationID, 
 
 const onlyWhatItHas = "must list an exact sku and quantity from the reservation: any_of and at_least are allowed only for units that are being reserved"
 
-func (r *reservations) exchangeCommand(a *api.Action, id allocator.ReservationID, lines []allocator.Line, choice *choice) (*allocator.Exchange, error) {
+// exchangeCommand builds the command that exchanges units of a confirmed reservation for units of other SKUs. search
+// is nil unless a line is flexible.
+func (r *reservations) exchangeCommand(
+	a *api.Action, id allocator.ReservationID, lines []allocator.Line, choice *choice,
+) (*allocator.Exchange, error) {
 	if slices.ContainsFunc(a.InsteadOf, func(l api.Line) bool { return l.AnyOf != nil || l.AtLeast != 0 || l.Quantity == 0 }) {
 		return nil, invalid(api.FieldAt("/instead_of", onlyWhatItHas))
 	}
@@ -116,21 +121,27 @@ func (r *reservations) exchangeCommand(a *api.Action, id allocator.ReservationID
 	}
 	less, err := mergeLines(a.InsteadOf)
 	cmd := &allocator.Exchange{
-		Key: r.hash.key(domainExchange, id.String(), a.IdempotencyKey), KeyTime: keyTime(a.IdempotencyKey), ID: id, Lines: lines, InsteadOf: less,
-		Body: r.hash.fingerprint(newBody(domainExchange).number(int64(len(less))).lines(less).lines(lines).choice(choice)),
+		Key:       r.hash.key(domainExchange, id.String(), a.IdempotencyKey),
+		KeyTime:   keyTime(a.IdempotencyKey),
+		ID:        id,
+		Lines:     lines,
+		InsteadOf: less,
+		Body: r.hash.fingerprint(
+			newBody(domainExchange).number(int64(len(less))).lines(less).lines(lines).choice(choice)),
 	}
 	if choice != nil {
 		cmd.Choice, cmd.InStock = true, choice.there(lines)
 	}
 	for _, l := range less {
-		if choice != nil && slices.ContainsFunc(choice.picks, func(p pick) bool { return choice.names(&p, string(l.SKU)) }) {
+		mayUseSKU := func(line pick) bool { return choice.names(&line, string(l.SKU)) }
+		if choice != nil && slices.ContainsFunc(choice.picks, mayUseSKU) {
 			return nil, insteadOfItself(l.SKU)
 		}
 	}
 	return cmd, cmp.Or(err, checkExchange(cmd), r.knows(format.Facts))
 }
 
-// checkExchange returns an *Invalid for a SKU that is both taken and given up.
+// checkExchange returns an *Invalid if an exchange both reserves and returns the same SKU.
 func checkExchange(cmd *allocator.Exchange) error {
 	for _, l := range cmd.InsteadOf {
 		if slices.ContainsFunc(cmd.Lines, func(o allocator.Line) bool { return o.SKU == l.SKU }) {
@@ -144,9 +155,13 @@ func insteadOfItself(sku allocator.SKU) error {
 	return invalid(api.FieldAt("/instead_of", "lists SKU "+string(sku)+", which is also in lines: list only the difference"))
 }
 
-// returnCommand encodes a return. Before reservations could change their buyers, one shard had decided all purchases
-// of a buyer, so that a reservation of another shard couldn't be this buyer's.
-func (r *reservations) returnCommand(a *api.Action, id allocator.ReservationID, lines []allocator.Line) (*allocator.Return, error) {
+// returnCommand builds the command that returns sold units.
+//
+// Before format 4, a reservation cannot change its buyer, so all reservations of a buyer are on the buyer's home
+// shard. The router can then reject a wrong buyer ID from the shard number alone.
+func (r *reservations) returnCommand(
+	a *api.Action, id allocator.ReservationID, lines []allocator.Line,
+) (*allocator.Return, error) {
 	body := newBody(domainReturn).lines(lines)
 	if a.BuyerID != "" {
 		if r.hash.home(a.BuyerID, r.inUse) != id.Shard && r.upgraded() != nil {
@@ -164,7 +179,9 @@ func (r *reservations) returnCommand(a *api.Action, id allocator.ReservationID, 
 		Key: r.hash.key(domainReturn, id.String(), a.IdempotencyKey), Body: r.hash.fingerprint(body), ID: id, Lines: lines,
 	}
 	if a.IdempotencyKey != "" && len(lines) > 0 || r.members.Cluster().Format >= format.Receipts {
-		cmd.Late, cmd.KeyTime, cmd.Buyer = true, partTime(a, lines), r.hash.buyer(a.BuyerID)
+		cmd.Late = true
+		cmd.KeyTime = partTime(a, lines)
+		cmd.Buyer = r.hash.buyer(a.BuyerID)
 		cmd.Unkeyed = a.IdempotencyKey == ""
 		cmd.From, cmd.WriteOff = returnFrom[a.From], a.Disposition == api.DispositionWriteOff
 		cmd.At = allocator.Millis(a.HappenedAt)
@@ -172,8 +189,9 @@ func (r *reservations) returnCommand(a *api.Action, id allocator.ReservationID, 
 	return cmd, nil
 }
 
-// partTime is the time in the key of a return or a shipment of a part. All that is left can be returned or shipped only once, whatever
-// the key, which may be a number from long ago.
+// partialKeyTime returns the time in the idempotency key of a partial return or shipment. It returns 0 if the
+// action has no lines. Such an action covers all remaining units and can take effect only once, so its key may be
+// of any age.
 func partTime(a *api.Action, lines []allocator.Line) allocator.Millis {
 	if len(lines) == 0 {
 		return 0
@@ -185,7 +203,8 @@ var returnFrom = map[api.ReturnFrom]allocator.ReturnFrom{
 	api.FromUnshipped: allocator.FromUnshipped, api.FromShipped: allocator.FromShipped,
 }
 
-// shipCommand encodes a shipment. Without lines it can be repeated, so that nobody has to remember its key.
+// shipCommand builds the command that reports a shipment. A shipment without lines is idempotent by itself, so it
+// needs no key.
 func (r *reservations) shipCommand(a *api.Action, id allocator.ReservationID, lines []allocator.Line) *allocator.Ship {
 	cmd := &allocator.Ship{ID: id, Lines: lines, At: allocator.Millis(a.HappenedAt)}
 	if a.IdempotencyKey != "" {

@@ -22,15 +22,15 @@ func TestActions(t *testing.T) {
 
 	got, err := r.act(ctx, id, api.Action{Op: api.ActionExtend, TTLSeconds: 3600})
 	if err != nil || got.Reservation.Expires-c.Now != 3600_000 {
-		t.Errorf("extend: %+v (%v)", got, err)
+		t.Errorf("extend returned %+v, %v, want an expiry in one hour", got, err)
 	}
 	got, err = r.Confirm(ctx, id, api.Line{SKU: "a", Quantity: 1}, api.Line{SKU: "a", Quantity: 2})
 	if err != nil || got.Reservation.Status != allocator.StatusConfirmed || got.Reservation.Lines[0].Quantity != 3 {
-		t.Errorf("confirm: %+v (%v)", got, err)
+		t.Errorf("confirm returned %+v, %v, want 3 confirmed units", got, err)
 	}
 	_, err = r.act(ctx, id, api.Action{Op: api.ActionCancel})
 	if refusal, _ := errors.AsType[*Refusal](err); refusal == nil || refusal.Code != allocator.CodeReservationConfirmed || refusal.Reservation.ID != id {
-		t.Errorf("cancel after confirm: %+v", err)
+		t.Errorf("cancel after confirm returned %+v, want CodeReservationConfirmed with the reservation", err)
 	}
 	giveBack := func(units int64) (allocator.Result, error) {
 		return r.act(ctx, id, api.Action{Op: api.ActionReturn, Lines: []api.Line{{SKU: "a", Quantity: units}}, IdempotencyKey: "return-1"})
@@ -38,14 +38,14 @@ func TestActions(t *testing.T) {
 	for i, replayed := range []bool{false, true} {
 		got, err = giveBack(1)
 		if err != nil || got.Replayed != replayed || got.Reservation.Lines[0].Quantity != 2 {
-			t.Errorf("return %d: %+v (%v)", i, got, err)
+			t.Errorf("return %d returned %+v, %v, want 2 units left and Replayed = %v", i, got, err, replayed)
 		}
 	}
 	if _, err := giveBack(2); !refusedWith(err, allocator.CodeKeyReused) {
-		t.Errorf("another return under the same key: %v", err)
+		t.Errorf("a different return with the same key returned %v, want CodeKeyReused", err)
 	}
 	if s, err := r.Stock(ctx, "a", true); err != nil || s.Sums().Committed != 2 || s.Available() != 8 {
-		t.Errorf("afterwards: %+v (%v)", s, err)
+		t.Errorf("Stock returned %+v, %v, want 2 committed and 8 available units", s, err)
 	}
 }
 
@@ -53,15 +53,15 @@ func TestNobodysReservation(t *testing.T) {
 	r := newFakeCluster(t, 4).router(t)
 	for _, id := range []allocator.ReservationID{{Shard: 1, Seq: 99}, {Shard: 4, Seq: 1}} {
 		if _, err := r.Confirm(t.Context(), id); !refusedWith(err, allocator.CodeReservationNotFound) {
-			t.Errorf("%s: %v", id, err)
+			t.Errorf("confirming %s returned %v, want CodeReservationNotFound", id, err)
 		}
 		if _, err := r.Reservation(t.Context(), r.IDs().Format(id)); !refusedWith(err, allocator.CodeReservationNotFound) {
-			t.Errorf("%s, looked up: %v", id, err)
+			t.Errorf("reading %s returned %v, want CodeReservationNotFound", id, err)
 		}
 	}
 }
 
-// TestBatchesKeepTheirOrder mixes items that end in different ways.
+// TestBatchOutcomesKeepOrder checks the order of the outcomes of a batch whose items end in different ways.
 func TestBatchesKeepTheirOrder(t *testing.T) {
 	c := newFakeCluster(t, 8)
 	r := c.router(t)
@@ -85,15 +85,15 @@ func TestBatchesKeepTheirOrder(t *testing.T) {
 		switch i % 5 {
 		case 3:
 			if !errors.As(o.Err, &invalid) {
-				t.Errorf("item %d: %v", i, o.Err)
+				t.Errorf("item %d returned %v, want an *Invalid", i, o.Err)
 			}
 		case 4:
 			if !refusedWith(o.Err, allocator.CodeSKUNotFound) {
-				t.Errorf("item %d: %v", i, o.Err)
+				t.Errorf("item %d returned %v, want CodeSKUNotFound", i, o.Err)
 			}
 		default:
 			if o.Err != nil || o.Reservation.Reference != fmt.Sprint(i) {
-				t.Fatalf("item %d: %+v", i, o)
+				t.Fatalf("item %d returned %+v, want a reservation with its index as the reference", i, o)
 			}
 			cancels = append(cancels, api.Action{Op: api.ActionCancel, ID: r.IDs().Format(o.Reservation.ID)})
 		}
@@ -101,16 +101,16 @@ func TestBatchesKeepTheirOrder(t *testing.T) {
 	ended, _ := r.Actions(t.Context(), cancels)
 	for i, o := range ended {
 		if o.Err != nil || r.IDs().Format(o.Reservation.ID) != cancels[i].ID || o.Reservation.Status != allocator.StatusCanceled {
-			t.Errorf("cancel %d: %+v", i, o)
+			t.Errorf("cancel %d returned %+v, want reservation %s canceled", i, o, cancels[i].ID)
 		}
 	}
 	if got := c.Reserved("a"); got != 0 {
-		t.Errorf("%d units are still reserved", got)
+		t.Errorf("%d units are still reserved, want 0", got)
 	}
 }
 
-// TestBatchEndsWithItsCaller: when the caller leaves or the time runs out, open
-// items are unknown, and others keep their outcome.
+// TestBatchEndsWithItsContext checks that a canceled or expired context gives the pending items an unknown outcome,
+// and that the completed items keep theirs.
 func TestBatchEndsWithItsCaller(t *testing.T) {
 	for name, end := range map[string]func(context.Context) (context.Context, context.CancelFunc){
 		"deadline": func(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -134,10 +134,10 @@ func TestBatchEndsWithItsCaller(t *testing.T) {
 				out, _ := r.ReserveBatch(ctx, []api.ReserveBatchItem{one("a", 1, "done"), one("a", 1, "open")})
 				var unknown *UnknownOutcome
 				if out[0].Err != nil || !errors.As(out[1].Err, &unknown) {
-					t.Errorf("got %v and %v", out[0].Err, out[1].Err)
+					t.Errorf("the items returned %v and %v, want success and an unknown outcome", out[0].Err, out[1].Err)
 				}
 				if d := time.Since(began); d > 120*time.Millisecond {
-					t.Errorf("took %v", d)
+					t.Errorf("the batch took %v, want at most 120ms", d)
 				}
 				c.Release()
 			})
@@ -145,8 +145,8 @@ func TestBatchEndsWithItsCaller(t *testing.T) {
 	}
 }
 
-// TestBuyerCount asks the buyer's home shard, even if that has never sold the
-// SKU, and the SKU's anchor for its existence.
+// TestBuyerUsage checks that the count comes from the buyer's home shard, even if that shard has never sold the
+// SKU, and that the anchor shard decides whether the SKU exists.
 func TestBuyerCount(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
@@ -155,10 +155,10 @@ func TestBuyerCount(t *testing.T) {
 	counted := func(buyer string, want int64) {
 		t.Helper()
 		if got, err := r.Buyer(ctx, "a", buyer, false); err != nil || got != (api.Buyer{SKU: "a", BuyerID: buyer, Counted: want, MaxPerBuyer: 3}) {
-			t.Errorf("%s: %+v (%v), want %d", buyer, got, err, want)
+			t.Errorf("the usage of %s is %+v (error %v), want a count of %d", buyer, got, err, want)
 		}
 	}
-	for i := range 8 { // buyers of all shards
+	for i := range 8 { // The buyers have different home shards.
 		buyer := fmt.Sprint("buyer-", i)
 		counted(buyer, 0)
 		id := reserve(t, r, by(buyer, one("a", 1, ""))).Reservation.ID
@@ -170,10 +170,10 @@ func TestBuyerCount(t *testing.T) {
 		counted(buyer, 0)
 		_, err = r.act(ctx, allocator.ReservationID{Shard: (id.Shard + 1) % 4, Seq: 1}, api.Action{Op: api.ActionReturn, BuyerID: buyer})
 		if wrong, _ := errors.AsType[*Invalid](err); wrong == nil || *wrong.Errors[0].Pointer != "/buyer_id" {
-			t.Errorf("a return from another buyer: %v", err)
+			t.Errorf("a return with the wrong buyer returned %v, want an *Invalid for /buyer_id", err)
 		}
 	}
 	if _, err := r.Buyer(ctx, "none", "ann", false); !refusedWith(err, allocator.CodeSKUNotFound) {
-		t.Errorf("of no SKU: %v", err)
+		t.Errorf("the usage of an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }

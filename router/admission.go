@@ -9,28 +9,30 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// rank is how important an operation is: it leaves one of so many places to more important ones. So under
-// overload reads by buyers are refused first, and confirmations last.
+// priority determines which operations are rejected first under overload. An operation with the value n must leave
+// 1/n of the in-flight limit free for more important operations. Buyers' reads are therefore rejected first, and
+// confirmations last.
 type rank int64
 
 const (
 	aRead        rank = 2
 	aReservation rank = 8
-	anyOther     rank = math.MaxInt64 // confirmations, cancellations and administration may use all places
+	anyOther     rank = math.MaxInt64 // Confirmations, cancellations and administration may use all permits.
 )
 
-// places are the capacity that requests take: among those in flight, and among those that wait for units.
+// permits is the capacity that a request takes from the router's two admission limits.
 type places struct {
-	work, waiting int64
-	// extraLines counts the cart lines after the first of each reservation in work. Each line can need a transfer,
-	// so a cart costs about as much as one reservation per line.
+	work    int64 // The number of operations that do not wait for units.
+	waiting int64 // The number of reservations that may wait for units.
+	// extraLines counts the cart lines after the first of each reservation in inFlight. Each line can need a
+	// transfer, so a cart costs about as much as one reservation per line.
 	extraLines int64
 }
 
-// aPlace is what an operation takes that sends no command.
+// onePermit is the capacity that a read, or another operation without a proposal, takes.
 var aPlace = places{work: 1}
 
-// add adds the place of a command that may wait so long.
+// addRequest adds the permit for one command, which may wait for units for up to wait.
 func (n *places) add(wait time.Duration) {
 	if wait > 0 {
 		n.waiting++
@@ -39,7 +41,7 @@ func (n *places) add(wait time.Duration) {
 	}
 }
 
-// addLines counts the lines of a reservation. Reservations that wait for units have a separate limit.
+// addCartLines counts the extra lines of a reservation. Reservations that wait for units have a separate limit.
 func (n *places) addLines(req *api.ReserveBatchItem) {
 	if req.WaitMS == 0 && len(req.Lines) > 1 {
 		n.extraLines += int64(len(req.Lines) - 1)
@@ -52,8 +54,8 @@ func (r *core) cost(n places) int64 {
 	return n.work + min(n.extraLines, r.limit/4)
 }
 
-// enter takes places for a request, or refuses it without asking a shard, if too many are in flight or its
-// deadline has passed. After success the caller must call leave.
+// acquirePermits admits a request. It returns an *Unavailable if too many requests are in progress or the deadline
+// has passed. After success, the caller must call releasePermits.
 func (r *core) enter(ctx context.Context, of rank, n places) error {
 	if deadline, ok := ctx.Deadline(); ctx.Err() != nil || ok && !deadline.After(time.Now()) {
 		return &Unavailable{Reason: shardrpc.ReasonDeadline, Local: true}
@@ -73,7 +75,7 @@ func (r *core) enter(ctx context.Context, of rank, n places) error {
 	return nil
 }
 
-// leave gives places back.
+// releasePermits frees the capacity that acquirePermits took.
 func (r *core) leave(n places) {
 	r.inFlight.Add(-r.cost(n))
 	r.metrics.inFlight.Sub(float64(n.work))
@@ -83,19 +85,23 @@ func (r *core) leave(n places) {
 	}
 }
 
-// during admits an operation that waits for its answer: until the returned context ends, and end is
-// called.
+// admitBlocking admits an operation that blocks until it has its result. The returned context ends at the
+// operation's deadline. The caller must call release when the operation is complete.
 func (r *core) during(ctx context.Context, of rank) (limited context.Context, end func(), err error) {
 	if err := r.enter(ctx, of, aPlace); err != nil {
 		return nil, nil, err
 	}
 	limited, cancel := bounded(ctx)
-	return limited, func() { cancel(); r.leave(aPlace) }, nil
+	end = func() {
+		cancel()
+		r.leave(aPlace)
+	}
+	return limited, end, nil
 }
 
-// bounded adds a timer to ctx for its deadline, or for the default timeout. Only operations that
-// wait for a context need it. Proposals carry their deadline, since a timer per request took 3 % of
-// a reservation's processor time.
+// withDeadlineTimer returns a context with a timer for the deadline of ctx, or for the default timeout. Only
+// operations that block on a context need the timer. Proposals carry their deadline instead, because a timer per
+// request would take 3 % of a reservation's CPU time.
 func bounded(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {

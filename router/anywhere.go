@@ -9,8 +9,9 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// waitAnywhere has a request stand in line for each SKU of a pick that only lacked units. All attempts have its key, so the log lets
-// one take units, and gives the others the same answer.
+// waitOnAllCandidates sends one waiting attempt for each candidate SKU of a line that is merely out of stock. All
+// attempts have the request's idempotency key, so the shard lets only one of them reserve units and replays that
+// result to the others.
 func (p *proposal) waitAnywhere(command allocator.Command, of *pick) {
 	short := p.choice.short(of)
 	w := &anywhere{request: p, pick: of, answers: make([]shardrpc.Response, len(short)), open: len(short)}
@@ -31,17 +32,19 @@ func (p *proposal) waitAnywhere(command allocator.Command, of *pick) {
 	}
 }
 
-// anywhere gathers the answers of these attempts.
+// parallelWait collects the responses to the attempts of waitOnAllCandidates.
 type anywhere struct {
 	request *proposal
-	pick    *pick
+	pick    *pick // The line that could not be filled.
 
-	mu      sync.Mutex
+	mu      sync.Mutex // It guards the fields below.
 	answers []shardrpc.Response
-	open    int // attempts without an answer; negative: one has got units
+	// The number of attempts without a response. It is negative once an attempt has succeeded.
+	open int
 }
 
-// answered goes on with the request when an attempt has got units, or when none can any more.
+// onResponse records the response to attempt i. It resumes the request as soon as one attempt has succeeded, or
+// when all attempts have failed.
 func (w *anywhere) answered(i int, resp shardrpc.Response) {
 	w.mu.Lock()
 	w.answers[i] = resp
@@ -61,7 +64,7 @@ func (w *anywhere) answered(i int, resp shardrpc.Response) {
 	}
 }
 
-// weight orders the answers of attempts: the lowest is that of their request.
+// responseRank orders the responses of parallel attempts. The request gets the response with the lowest rank.
 func weight(resp shardrpc.Response) int {
 	switch code := allocator.ResultCode(resp.Result); {
 	case resp.Outcome == shardrpc.Unknown:

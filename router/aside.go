@@ -9,8 +9,8 @@ import (
 	"stockade/router/api"
 )
 
-// Move puts units of a SKU aside for another one, at the anchor of the one that gives them. Refusals: CodeKeyReused,
-// CodeSKUNotFound, CodeSKUComposed, CodeBelowReserved, CodeQuantityLimitExceeded.
+// Move reassigns units from one SKU to another. The anchor shard of the source SKU applies the command. It can be
+// rejected with CodeKeyReused, CodeSKUNotFound, CodeSKUComposed, CodeBelowReserved or CodeQuantityLimitExceeded.
 func (r *skus) Move(ctx context.Context, sku, key string, req *api.MoveRequest) (Changed, error) {
 	switch {
 	case req.ToSKU == sku:
@@ -29,11 +29,16 @@ func (r *skus) Move(ctx context.Context, sku, key string, req *api.MoveRequest) 
 		wrong = r.unfit(&to, req)
 	}
 	res, err := r.change(ctx, sku, &allocator.MoveStock{
-		Key:  r.hash.key(domainMove, sku, key),
-		Body: r.hash.fingerprint(newBody(domainMove).text(sku).text(req.ToSKU).number(req.Quantity).number(int64(req.BackAt))),
-		SKU:  allocator.SKU(sku), To: allocator.SKU(req.ToSKU), Policy: to.Policy, Quantity: allocator.Quantity(req.Quantity), BackAt: backAt(req.BackAt),
-		KeyTime: r.stockKeyTime(key),
-		Repeat:  wrong != nil, // what was done before is answered again all the same
+		Key:      r.hash.key(domainMove, sku, key),
+		Body:     r.hash.fingerprint(newBody(domainMove).text(sku).text(req.ToSKU).number(req.Quantity).number(int64(req.BackAt))),
+		SKU:      allocator.SKU(sku),
+		To:       allocator.SKU(req.ToSKU),
+		Policy:   to.Policy,
+		Quantity: allocator.Quantity(req.Quantity),
+		BackAt:   backAt(req.BackAt),
+		KeyTime:  r.stockKeyTime(key),
+		// A retry of an applied move is replayed even if the target is now invalid.
+		Repeat: wrong != nil,
 	})
 	if refusal, ok := errors.AsType[*Refusal](err); ok && refusal.Code == allocator.CodePreconditionFailed {
 		err = wrong
@@ -44,10 +49,10 @@ func (r *skus) Move(ctx context.Context, sku, key string, req *api.MoveRequest) 
 	return res, err
 }
 
-// backAt is a time in full seconds, as the log has it.
+// roundUpToSecond rounds a time up to a full second, which is the precision that the log stores for allocations.
 func backAt(at api.Time) allocator.Millis { return (allocator.Millis(at) + 999) / 1000 * 1000 }
 
-// unfit tells why a SKU can't get units.
+// checkMoveTarget returns an error if the target SKU cannot receive the units of a move.
 func (r *skus) unfit(to *allocator.BucketReport, req *api.MoveRequest) error {
 	onHand := to.Stocked() - to.Elsewhere - to.Short
 	switch at := backAt(req.BackAt); {
@@ -56,20 +61,37 @@ func (r *skus) unfit(to *allocator.BucketReport, req *api.MoveRequest) error {
 	case at != 0 && len(to.Loans) >= allocator.MaxLoans:
 		return invalid(api.FieldAt("/back_at", fmt.Sprintf("cannot be set: the target SKU already has the maximum of %d temporary allocations", allocator.MaxLoans)))
 	case onHand+allocator.Quantity(req.Quantity) > allocator.MaxOnHand:
-		return &Refusal{Code: allocator.CodeQuantityLimitExceeded, SKU: to.SKU, Limit: allocator.MaxOnHand, Requested: allocator.Quantity(req.Quantity), Available: allocator.MaxOnHand - onHand}
+		return &Refusal{
+			Code:      allocator.CodeQuantityLimitExceeded,
+			SKU:       to.SKU,
+			Limit:     allocator.MaxOnHand,
+			Requested: allocator.Quantity(req.Quantity),
+			Available: allocator.MaxOnHand - onHand,
+		}
 	}
 	return nil
 }
 
-// giveBack sends home what a SKU of which nobody holds anything has of others.
+// returnAllocations moves the temporarily allocated units of a SKU back to their source SKUs, before the SKU is
+// deleted. The SKU must have no reserved units.
 func (r *skus) giveBack(ctx context.Context, now *Stock) error {
 	left := now.Available() - now.Anchor.Short
 	for _, l := range now.Anchor.Loans {
 		units := min(l.Units, left)
 		home, err := r.AtAnchor(ctx, string(l.Home))
-		back := &allocator.MoveStock{Key: r.hash.key(domainMove, string(l.SKU), ""), SKU: l.SKU, To: l.Home, Policy: home.Policy, Quantity: units}
-		if _, refused := errors.AsType[*Refusal](err); refused || home.Policy.Composed { // it was deleted: nobody is owed any more
-			back.Policy, back.Back, back.BackAt, err = allocator.Policy{Deleted: true}, true, l.At, nil
+		back := &allocator.MoveStock{
+			Key:      r.hash.key(domainMove, string(l.SKU), ""),
+			SKU:      l.SKU,
+			To:       l.Home,
+			Policy:   home.Policy,
+			Quantity: units,
+		}
+		if _, refused := errors.AsType[*Refusal](err); refused || home.Policy.Composed {
+			// The source SKU was deleted, so the units have nowhere to return to.
+			back.Policy = allocator.Policy{Deleted: true}
+			back.Back = true
+			back.BackAt = l.At
+			err = nil
 		}
 		if err == nil && units > 0 {
 			_, err = r.change(ctx, string(l.SKU), back)

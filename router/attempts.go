@@ -12,7 +12,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// goesOn makes the next attempt of a request that leaves something open; false: the response is its answer.
+// retryCart sends the next attempt for a cart with flexible lines or bundles, after the shard has rejected the
+// previous one. It returns false if resp is the final response to the request.
 func (p *proposal) goesOn(resp shardrpc.Response) bool {
 	composed := allocator.ResultCode(resp.Result) == allocator.CodeSKUComposed
 	if p.choice == nil && !composed {
@@ -23,7 +24,7 @@ func (p *proposal) goesOn(resp shardrpc.Response) bool {
 	if !refused || res.Replayed || p.over.Load() {
 		return false
 	}
-	command, _ := allocator.DecodeCommand(p.Command) // it was encoded here
+	command, _ := allocator.DecodeCommand(p.Command) // This router encoded the command, so it is valid.
 	if p.choice == nil && !p.opens(command) {
 		return false
 	}
@@ -40,7 +41,8 @@ func (p *proposal) goesOn(resp shardrpc.Response) bool {
 	case short != nil && !p.choice.until.IsZero():
 		p.waitAnywhere(command, short)
 	case more || changes:
-		p.choice.settled = !more // the same once more, so that the refusal is recorded
+		// The final attempt repeats the cart, so that the shard stores the rejection.
+		p.choice.settled = !more
 		p.tryNext(command)
 	default:
 		return false
@@ -48,8 +50,8 @@ func (p *proposal) goesOn(resp shardrpc.Response) bool {
 	return true
 }
 
-// opens notes that a request for certain SKUs leaves something open after all, because one of them consists of
-// others; false: it is no request to hold any.
+// startCartSearch starts a cart search for a request with only fixed lines, after one of its SKUs has turned out to
+// be a bundle. It returns false if the command does not reserve units.
 func (p *proposal) opens(command allocator.Command) bool {
 	var lines []allocator.Line
 	switch command := command.(type) {
@@ -70,7 +72,8 @@ func (p *proposal) opens(command allocator.Command) bool {
 	return true
 }
 
-// takeApart asks for the components of a SKU instead. It is a goroutine of its own, which ends with the request.
+// expandBundle reads the components of a bundle and sends an attempt that reserves them instead. It blocks, so it
+// runs on its own goroutine, which ends by the request's deadline.
 func (p *proposal) takeApart(sku string, command allocator.Command) {
 	ctx, cancel := context.WithDeadline(context.Background(), p.Deadline)
 	defer cancel()
@@ -80,7 +83,7 @@ func (p *proposal) takeApart(sku string, command allocator.Command) {
 	case err != nil:
 		p.fails(asUnavailable(err))
 		return
-	case len(components) == 0: // it was deleted since
+	case len(components) == 0: // The bundle was deleted after the rejection.
 		p.fails(&Refusal{Code: allocator.CodeSKUNotFound, SKU: allocator.SKU(sku)})
 		return
 	}
@@ -94,7 +97,7 @@ func (p *proposal) takeApart(sku string, command allocator.Command) {
 	p.tryNext(command)
 }
 
-// tryNext sends a command with the lines that are to be tried now.
+// sendNextAttempt proposes the command with the lines that the cart search has currently planned.
 func (p *proposal) tryNext(command allocator.Command) {
 	next, err := p.attempt(command)
 	if err != nil {
@@ -104,25 +107,40 @@ func (p *proposal) tryNext(command allocator.Command) {
 	p.r.dispatch.Propose(next)
 }
 
-// attempt is the proposal for these lines. The error is an *Invalid.
+// buildAttempt returns a proposal for the command with the currently planned lines. It returns an *Invalid if those
+// lines are not a valid cart, and an *Unavailable if they need a newer format.
 func (p *proposal) attempt(command allocator.Command) (*shardrpc.Proposal, error) {
 	lines, err := p.choice.lines()
 	switch first := command.(type) {
 	case *allocator.Reserve:
 		next := *first
-		next.Lines, next.Choice, next.InStock = lines, true, p.choice.there(lines)
-		next.Token = next.Token && !slices.ContainsFunc(p.choice.picks[0].places[1:], func(at place) bool { return at.takes > 0 }) // it is for the first SKU, and what that consists of
+		next.Lines = lines
+		next.Choice = true
+		next.InStock = p.choice.there(lines)
+		// A purchase token is valid only for the first candidate SKU and its components.
+		isUsed := func(at place) bool { return at.takes > 0 }
+		next.Token = next.Token && !slices.ContainsFunc(p.choice.picks[0].places[1:], isUsed)
 		if next.Token && len(lines) > 1 {
 			err = cmp.Or(err, p.r.knows(format.Facts))
 		}
 		command = &next
 	case *allocator.Change:
-		first.Lines, first.Choice, first.InStock = lines, !p.choice.settled, p.choice.there(lines)
+		first.Lines = lines
+		first.Choice = !p.choice.settled
+		first.InStock = p.choice.there(lines)
 	case *allocator.Exchange:
-		first.Lines, first.Choice, first.InStock = lines, !p.choice.settled, p.choice.there(lines)
+		first.Lines = lines
+		first.Choice = !p.choice.settled
+		first.InStock = p.choice.there(lines)
 		err = cmp.Or(err, checkExchange(first))
 	}
 	return &shardrpc.Proposal{
-		Shard: p.Shard, Command: encode(command), Deadline: p.Deadline, Unkeyed: p.Unkeyed, Abandoned: p.Abandoned, Done: p.Done, Span: p.Span,
+		Shard:     p.Shard,
+		Command:   encode(command),
+		Deadline:  p.Deadline,
+		Unkeyed:   p.Unkeyed,
+		Abandoned: p.Abandoned,
+		Done:      p.Done,
+		Span:      p.Span,
 	}, err
 }

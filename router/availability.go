@@ -10,9 +10,9 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// AvailabilityAsync tells how much of a SKU can be reserved. A strong answer includes everything
-// that was answered before; others may be a few milliseconds old. If levels don't have the answer,
-// it starts a goroutine that asks the shards. Refusal: CodeSKUNotFound.
+// AvailabilityAsync reports how many units of a SKU can be reserved. A strong read is linearizable. Other reads may
+// be stale by a few milliseconds, and use the cached levels if possible. A read that needs the shards runs on its
+// own goroutine. It can be rejected with CodeSKUNotFound.
 func (r *stock) AvailabilityAsync(ctx context.Context, sku string, strong bool, done func(api.Availability, error)) {
 	if err := r.enter(ctx, aRead, aPlace); err != nil {
 		done(api.Availability{}, err)
@@ -34,7 +34,7 @@ func (r *stock) AvailabilityAsync(ctx context.Context, sku string, strong bool, 
 	}()
 }
 
-// askForAvailability asks the shards.
+// availabilityFromShards reads the availability of a SKU from all active shards.
 func (r *stock) askForAvailability(ctx context.Context, sku allocator.SKU, strong bool) (api.Availability, error) {
 	if strong {
 		return r.certified(ctx, sku)
@@ -47,7 +47,7 @@ func (r *stock) askForAvailability(ctx context.Context, sku allocator.SKU, stron
 	if err := r.complete(all); err != nil {
 		return api.Availability{}, err
 	}
-	all.Waiting = nil // waiting requests don't affect this answer
+	all.Waiting = nil // Only a strong read takes waiting requests into account.
 	a, err := r.availability(sku, 1, all, asOf)
 	if err == nil {
 		err = r.assemble(ctx, bundles{}.with(all.Cut, &a), false)
@@ -55,17 +55,19 @@ func (r *stock) askForAvailability(ctx context.Context, sku allocator.SKU, stron
 	return a, err
 }
 
-// Availabilities tells how much of each SKU in a list can be reserved, and which of them don't exist.
-func (r *stock) Availabilities(ctx context.Context, skus []allocator.SKU) (known []api.Availability, unknown []string, err error) {
+// Availabilities returns the availability of each listed SKU that exists, and the names of those that do not.
+func (r *stock) Availabilities(
+	ctx context.Context, skus []allocator.SKU,
+) (known []api.Availability, unknown []string, err error) {
 	ctx, end, err := r.during(ctx, aRead)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer end()
 	known, unknown = make([]api.Availability, 0, len(skus)), []string{}
-	var composed bundles // they point into known, which has room for all
+	var composed bundles // The entries point into known, whose capacity prevents a reallocation.
 	err = r.lookAt(ctx, skus, func(sku allocator.SKU, all shardrpc.Gathered, asOf time.Time) {
-		all.Waiting = nil // as for a single one
+		all.Waiting = nil // Only a strong read takes waiting requests into account.
 		a, err := r.availability(sku, 1, all, asOf)
 		if err != nil {
 			unknown = append(unknown, string(sku))
@@ -83,8 +85,8 @@ func (r *stock) Availabilities(ctx context.Context, skus []allocator.SKU) (known
 	return known, unknown, nil
 }
 
-// AvailableOf returns the units for sale of each SKU in a list, even if its sale is paused
-// or closed. Deleted SKUs are missing in the result.
+// AvailableUnits returns the available units of each listed SKU, even if its sale is paused or closed. The result
+// omits deleted SKUs.
 func (r *stock) AvailableOf(ctx context.Context, skus []allocator.SKU) (map[allocator.SKU]int64, error) {
 	ctx, end, err := r.during(ctx, anyOther)
 	if err != nil {
@@ -107,8 +109,8 @@ func (r *stock) AvailableOf(ctx context.Context, skus []allocator.SKU) (map[allo
 	return available, err
 }
 
-// lateRead returns the error for a read that timed out. It names a shard with an outage, if
-// there is one.
+// readTimeoutError returns the error for a read that timed out. The error names a shard with an outage, if there is
+// one.
 func (r *stock) lateRead() error {
 	for shard := range allocator.ShardID(r.selling()) {
 		if reason, since := r.dispatch.Directory().Trouble(shard); !since.IsZero() {
@@ -118,7 +120,8 @@ func (r *stock) lateRead() error {
 	return &Unavailable{Reason: shardrpc.ReasonDeadline, Local: true}
 }
 
-// certified asks all shards, and returns the evidence with the answer.
+// strongAvailability reads the availability of a SKU linearizably. The result includes each shard's figures as
+// evidence, unless the SKU is a bundle.
 func (r *stock) certified(ctx context.Context, sku allocator.SKU) (api.Availability, error) {
 	asOf := r.now()
 	all, err := r.exactCut(ctx, sku, true)
@@ -131,8 +134,10 @@ func (r *stock) certified(ctx context.Context, sku allocator.SKU) (api.Availabil
 	}
 	for i := range all.Cut {
 		b := &all.Cut[i]
-		shard := api.AvailabilityShard{Shard: int(b.Shard), Applied: b.Applied, Available: int64(b.Available), Waiting: all.Waiting[i]}
-		for _, f := range b.Flows { // what it has sent, and was not received
+		shard := api.AvailabilityShard{
+			Shard: int(b.Shard), Applied: b.Applied, Available: int64(b.Available), Waiting: all.Waiting[i],
+		}
+		for _, f := range b.Flows { // Add the units that the shard has sent and that have not arrived.
 			shard.InTransit += int64(all.UnderWay(b.Shard, f))
 		}
 		a.Shards = append(a.Shards, shard)
@@ -140,7 +145,8 @@ func (r *stock) certified(ctx context.Context, sku allocator.SKU) (api.Availabil
 	return a, err
 }
 
-// levelled answers from levels if they are known and fresh.
+// availabilityFromLevels computes the availability of a SKU from the cached levels. It returns false if the levels
+// are missing or stale, or if the SKU is unknown or a bundle.
 func (r *stock) levelled(sku allocator.SKU) (a api.Availability, ok bool) {
 	cut, asOf, ok := r.levels.Cut(sku)
 	if !ok || time.Since(asOf) > levels.MaxAge {
@@ -150,16 +156,23 @@ func (r *stock) levelled(sku allocator.SKU) (a api.Availability, ok bool) {
 	return a, err == nil && len(bundles{}.with(cut, &a)) == 0
 }
 
-// availability adds up the shards, and tells how often there are so many units. The error is a *Refusal.
-func (r *stock) availability(sku allocator.SKU, units allocator.Quantity, all shardrpc.Gathered, asOf time.Time) (api.Availability, error) {
+// computeAvailability sums up the shards' reports on a SKU. The result counts sets of the given number of units, as a
+// bundle needs them. It returns a *Rejection if the SKU does not exist.
+func (r *stock) availability(
+	sku allocator.SKU, units allocator.Quantity, all shardrpc.Gathered, asOf time.Time,
+) (api.Availability, error) {
 	s, err := stockOf(sku, all, asOf)
 	if err != nil {
 		return api.Availability{}, err
 	}
 	now, p := allocator.Millis(r.now().UnixMilli()), &s.Anchor.Policy
 	a := api.Availability{
-		SKU: string(sku), Status: saleStatus(p, now), SoldOut: s.lacks(units), MayReturn: s.Units() < units && s.Units()+s.Reserved() >= units,
-		EndsAt: api.Time(p.SaleEnds), AsOf: api.TimeOf(asOf),
+		SKU:       string(sku),
+		Status:    saleStatus(p, now),
+		SoldOut:   s.lacks(units),
+		MayReturn: s.Units() < units && s.Units()+s.Reserved() >= units,
+		EndsAt:    api.Time(p.SaleEnds),
+		AsOf:      api.TimeOf(asOf),
 	}
 	if r.members.Cluster().Sales.Turn.Stopped() {
 		a.Status = api.SalePaused
@@ -181,8 +194,8 @@ func (r *stock) availability(sku allocator.SKU, units allocator.Quantity, all sh
 	return a, nil
 }
 
-// saleStatus derives the status from a policy, in the order of the state machine's
-// refusals.
+// saleStatus derives the sale status from a policy. It checks the conditions in the same order as the ledger does
+// for a reservation.
 func saleStatus(p *allocator.Policy, now allocator.Millis) api.SaleStatus {
 	switch {
 	case p.Paused:

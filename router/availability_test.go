@@ -11,9 +11,8 @@ import (
 	"stockade/shard/levels"
 )
 
-// TestSoldOutIsProven: a strong availability and an audit report "sold out" only
-// if no unit is in any bucket or outbox and no request is waiting, and include
-// the evidence.
+// TestSoldOutIsProven checks that a strong availability read and a stock reconciliation report a SKU as sold out
+// only if no unit is in any bucket or outbox and no request is waiting. Both must include the shards' figures.
 func TestSoldOutIsProven(t *testing.T) {
 	const shards = 4
 	c := newFakeCluster(t, shards)
@@ -26,18 +25,18 @@ func TestSoldOutIsProven(t *testing.T) {
 		t.Helper()
 		a, err := r.Availability(ctx, "a", true)
 		if err != nil || a.Available != available || a.SoldOut != soldOut || len(a.Shards) != shards {
-			t.Errorf("%s: %+v (%v)", what, a, err)
+			t.Errorf("%s: Availability returned %+v, %v, want %d units, SoldOut = %v and all shards", what, a, err, available, soldOut)
 		}
 		stock, err := r.Stock(ctx, "a", true)
 		if audit := stock.Audit(); err != nil || audit.SoldOut != soldOut || !audit.Balanced || len(audit.Shards) != shards {
-			t.Errorf("%s: audit: %+v (%v)", what, audit, err)
+			t.Errorf("%s: Audit returned %+v, %v, want it balanced, with SoldOut = %v and all shards", what, audit, err, soldOut)
 		}
 		return a
 	}
 	a := look("stocked", 3, false)
 	for i, s := range a.Shards {
 		if s.Shard != i || s.Applied != c.States[i].Bucket("a").Applied || (s.Available == 3) != (s.Shard == int(anchor)) {
-			t.Errorf("shard %d: %+v", i, s)
+			t.Errorf("shard %d reports %+v, want its applied count, and 3 units only on the anchor shard", i, s)
 		}
 	}
 	reserve(t, r, one("a", 2, "k"))
@@ -52,26 +51,26 @@ func TestSoldOutIsProven(t *testing.T) {
 	out := allocator.TransferOut{SKU: "a", To: to, Quantity: 1}
 	c.Must(home, out.AppendTo(nil))
 	c.Mu.Unlock()
-	if a = look("on its way", 0, false); a.Shards[home].InTransit != 1 || a.Shards[to].InTransit != 0 {
-		t.Errorf("on its way: %+v", a.Shards)
+	if a = look("in transit", 0, false); a.Shards[home].InTransit != 1 || a.Shards[to].InTransit != 0 {
+		t.Errorf("the shards report %+v, want 1 unit in transit from shard %d", a.Shards, home)
 	}
 	c.Mu.Lock()
 	c.Deliver()
 	c.Mu.Unlock()
 	reserve(t, r, one("a", 1, "l"))
 	c.Waiting = map[allocator.ShardID]int{other: 2}
-	if a = look("somebody waits", 0, false); a.Shards[other].Waiting != 2 || a.Shards[anchor].Waiting != 0 {
-		t.Errorf("somebody waits: %+v", a.Shards)
+	if a = look("requests are waiting", 0, false); a.Shards[other].Waiting != 2 || a.Shards[anchor].Waiting != 0 {
+		t.Errorf("the shards report %+v, want 2 waiting requests on shard %d", a.Shards, other)
 	}
 	c.Waiting = nil
 	look("sold out", 0, true)
 	if a, err := r.Availability(ctx, "a", false); err != nil || !a.SoldOut || a.Shards != nil {
-		t.Errorf("weak: %+v (%v)", a, err)
+		t.Errorf("a stale read returned %+v, %v, want sold out without the shards' figures", a, err)
 	}
 }
 
-// TestAvailabilityFromLevels: with fresh levels no shard is asked, and the
-// answer has their age.
+// TestAvailabilityFromLevels checks that a read with fresh cached levels contacts no shard, and reports the age of
+// the levels.
 func TestAvailabilityFromLevels(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	known := newFakeLevels(c)
@@ -81,29 +80,30 @@ func TestAvailabilityFromLevels(t *testing.T) {
 		t.Helper()
 		known.age = age
 		before := c.Reads
-		r := c.router(t, known.use) // a router reuses a read for a while
+		r := c.router(t, known.use) // Use a fresh router, so that no state carries over.
 		a, err := r.Availability(t.Context(), "a", false)
 		if err != nil || a.SKU != "a" || a.Available != 3 || a.SoldOut {
-			t.Errorf("%+v (%v)", a, err)
+			t.Errorf("Availability returned %+v, %v, want 3 units of SKU a", a, err)
 		}
 		if (c.Reads > before) != asked {
-			t.Errorf("levels of %v: asked %v", age, c.Reads > before)
+			t.Errorf("with levels that are %v old, shards were read: %v, want %v", age, c.Reads > before, asked)
 		}
 		if old := r.now().Sub(a.AsOf.Time()); !asked && (old < age || old > age+10*time.Second) {
-			t.Errorf("as of %v ago, by levels of %v", old, age)
+			t.Errorf("the result is %v old, want the age of the levels, %v", old, age)
 		}
 	}
-	ask(0, true) // nobody has wanted them
+	ask(0, true) // The levels are not subscribed yet.
 	known.Want("a")
 	known.Want("nowhere")
 	ask(20*time.Millisecond, false)
 	ask(levels.MaxAge+time.Second, true)
 	if _, err := r.Availability(t.Context(), "nowhere", false); !refusedWith(err, allocator.CodeSKUNotFound) {
-		t.Errorf("no such SKU: %v", err)
+		t.Errorf("reading an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }
 
-// TestSalesOpenByLogTime: a sale is open when its shards say so, whatever the clock of this machine shows, here 27 years less.
+// TestSaleWindowUsesLogTime checks that the sale window is compared with log time. The local clock is 27 years
+// behind in this test.
 func TestSalesOpenByLogTime(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
@@ -112,13 +112,13 @@ func TestSalesOpenByLogTime(t *testing.T) {
 			p.SaleStartsAt, p.SaleEndsAt = api.Time(c.Now)-60_000, api.Time(c.Now)+60_000
 		})
 		if a, err := r.Availability(t.Context(), "a", false); err != nil || a.Status != api.SaleOn {
-			t.Errorf("got %+v (%v)", a, err)
+			t.Errorf("Availability returned %+v, %v, want the status on sale", a, err)
 		}
 	})
 }
 
-// TestSaleStatus: whichever way the availability is read, a SKU that can't be
-// bought must not seem available, and "sold" must differ from "held".
+// TestSaleStatus checks the status from shards and from cached levels. A SKU that cannot be bought must not appear
+// available, and sold units must be distinguished from reserved ones.
 func TestSaleStatus(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	known := newFakeLevels(c)
@@ -142,7 +142,7 @@ func TestSaleStatus(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	c.Waiting = map[allocator.ShardID]int{1: 1} // only a strong answer depends on it
+	c.Waiting = map[allocator.ShardID]int{1: 1} // Only a strong read depends on waiting requests.
 	for sku, want := range map[string]api.Availability{
 		"open":   {Status: api.SaleOn, Available: 3, InStock: 3, EndsAt: now + 1},
 		"later":  {Status: api.SaleNotOpen, OpensAt: now + 1, EndsAt: now + 2},
@@ -155,10 +155,11 @@ func TestSaleStatus(t *testing.T) {
 	} {
 		want.SKU = sku
 		known.Want(allocator.SKU(sku))
-		for name, r := range map[string]*Router{"asked": c.router(t, clock), "by levels": c.router(t, clock, known.use)} {
+		for name, r := range map[string]*Router{"from shards": c.router(t, clock), "by levels": c.router(t, clock, known.use)} {
 			got, err := r.Availability(t.Context(), sku, false)
-			if got.AsOf = 0; err != nil || !reflect.DeepEqual(got, want) {
-				t.Errorf("%s, %s: %+v (%v), want %+v", sku, name, got, err, want)
+			got.AsOf = 0
+			if err != nil || !reflect.DeepEqual(got, want) {
+				t.Errorf("%s, %s: Availability returned %+v, %v, want %+v", sku, name, got, err, want)
 			}
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"stockade/router/api"
 )
 
-// ReserveBatch makes independent reservations. The outcomes are in the order of the requests. It returns when
-// the last one has ended, including those that wait for units. With an error nothing was done.
+// ReserveBatch creates independent reservations and returns their outcomes in the order of the requests. It blocks
+// until all requests have ended, including those that wait for units. If it returns an error, nothing was applied.
 func (r *reservations) ReserveBatch(ctx context.Context, reqs []api.ReserveBatchItem) ([]Outcome, error) {
 	var taken places
 	for i := range reqs {
@@ -20,14 +20,18 @@ func (r *reservations) ReserveBatch(ctx context.Context, reqs []api.ReserveBatch
 	return r.batch(ctx, aReservation, taken, func(i int) (*proposal, error) { return r.reserve(&reqs[i]) })
 }
 
-// Actions does independent actions. The outcomes are in order, but actions on the same reservation may take
-// effect in any order. With an error nothing was done.
+// ActBatch applies independent actions and returns their outcomes in the same order. Actions on the same
+// reservation may take effect in any order. If it returns an error, nothing was applied.
 func (r *reservations) Actions(ctx context.Context, actions []api.Action) ([]Outcome, error) {
-	return r.batch(ctx, anyOther, places{work: int64(len(actions))}, func(i int) (*proposal, error) { return r.action(&actions[i]) })
+	taken := places{work: int64(len(actions))}
+	return r.batch(ctx, anyOther, taken, func(i int) (*proposal, error) { return r.action(&actions[i]) })
 }
 
-// batch sends proposals concurrently, one for each place that they take, and waits for them.
-func (r *reservations) batch(ctx context.Context, of rank, taken places, item func(int) (*proposal, error)) ([]Outcome, error) {
+// runBatch admits a batch, sends its proposals concurrently and waits for all outcomes. The batch has one item for
+// each in-flight or waiting permit in needed.
+func (r *reservations) batch(
+	ctx context.Context, of rank, taken places, item func(int) (*proposal, error),
+) ([]Outcome, error) {
 	if err := r.enter(ctx, of, taken); err != nil {
 		return nil, err
 	}

@@ -43,7 +43,7 @@ func (r *skus) PausedByJob(anchor *allocator.BucketReport, job string) bool {
 	return anchor.LastPause.Job == r.jobMark(job)
 }
 
-// jobMark returns the value of SetPaused.Job for a bulk job.
+// jobFingerprint returns the value of SetPaused.Job for a bulk job.
 func (r *skus) jobMark(job string) uint64 {
 	return uint64(r.hash.fingerprint(newBody(domainBulkJob).text(job)))
 }
@@ -59,7 +59,11 @@ var keyDomains = map[allocator.Kind]domain{
 // time. It returns the time at which the request was applied. If it returns zero, the request was not applied and
 // never will be. It is rejected with CodeKeyExpired if the outcome is no longer known.
 func (r *skus) SealKey(ctx context.Context, sku, key string, kind allocator.Kind, since api.Time) (api.Time, error) {
-	command := &allocator.SealKey{Key: r.hash.key(keyDomains[kind], sku, key), SKU: allocator.SKU(sku), Since: allocator.Millis(since)}
+	command := &allocator.SealKey{
+		Key:   r.hash.key(keyDomains[kind], sku, key),
+		SKU:   allocator.SKU(sku),
+		Since: allocator.Millis(since),
+	}
 	result, err := r.propose(ctx, allocator.Anchor(command.SKU, r.inUse), command)
 	return api.Time(result.Through), err
 }

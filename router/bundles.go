@@ -14,16 +14,18 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// A SKU with components has a policy, and no stock: its anchor keeps what it consists of with its metadata. The shards
-// refuse to reserve it, and the router then asks for the components, see choice.go.
+// A bundle is a SKU with a policy and no stock. Its anchor shard stores the list of components in the SKU's
+// metadata. Shards reject a reservation of a bundle, and the router then reserves the components instead (see
+// cart_retry.go).
 
-// described is the metadata of a SKU with components.
+// bundleMetadata is the metadata that the anchor shard stores for a bundle. It wraps the client's own metadata.
 type described struct {
 	Components []api.Component `json:"components"`
 	Metadata   json.RawMessage `json:"metadata,omitempty"`
 }
 
-// describe is what the anchor shall keep. The error is an *Invalid.
+// encodeMetadata returns the metadata that the anchor shard stores for a SKU, including the components of a bundle.
+// It returns an *Invalid if the result is too long.
 func describe(want *api.PatchSKURequest) ([]byte, error) {
 	if len(want.Components) == 0 {
 		return want.Metadata, nil
@@ -35,17 +37,18 @@ func describe(want *api.PatchSKURequest) ([]byte, error) {
 	return text, err
 }
 
-// Described reads what an anchor keeps of a SKU beside its policy.
+// ComponentsAndMetadata decodes the metadata in an anchor shard's report. components is nil unless the SKU is a
+// bundle.
 func Described(at *allocator.BucketReport) (components []api.Component, metadata json.RawMessage) {
 	if !at.Policy.Composed {
 		return nil, at.Metadata
 	}
 	var d described
-	_ = json.Unmarshal(at.Metadata, &d) // describe has written it
+	_ = json.Unmarshal(at.Metadata, &d) // encodeMetadata wrote it, so it is valid.
 	return d.Components, d.Metadata
 }
 
-// Wanted is the request that would make a SKU what it is.
+// AsPatch returns the current settings of a SKU as a PATCH request.
 func Wanted(at *allocator.BucketReport) api.PatchSKURequest {
 	p := &at.Policy
 	want := api.PatchSKURequest{SafetyStock: int64(p.SafetyStock), PolicyRequest: api.PolicyRequest(Policy(p))}
@@ -53,7 +56,7 @@ func Wanted(at *allocator.BucketReport) api.PatchSKURequest {
 	return want
 }
 
-// checkComponents wants each to be a SKU with stock of its own.
+// checkComponents returns an *Invalid if a component does not exist or is itself a bundle.
 func (r *core) checkComponents(ctx context.Context, components []api.Component) error {
 	for i, c := range components {
 		sku := allocator.SKU(c.SKU)
@@ -70,7 +73,7 @@ func (r *core) checkComponents(ctx context.Context, components []api.Component) 
 	return nil
 }
 
-// checkUnneeded returns a *ComponentOf if another SKU consists of this one.
+// checkNotComponent returns a *ComponentInUse if the SKU is a component of a bundle.
 func (r *core) checkUnneeded(ctx context.Context, sku allocator.SKU) error {
 	all, err := r.composed(ctx)
 	if err != nil {
@@ -79,7 +82,7 @@ func (r *core) checkUnneeded(ctx context.Context, sku allocator.SKU) error {
 	var whole allocator.SKU
 	err = r.lookAt(ctx, all, func(of allocator.SKU, found shardrpc.Gathered, _ time.Time) {
 		for i := range found.Cut {
-			components, _ := Described(&found.Cut[i]) // only the anchor has them
+			components, _ := Described(&found.Cut[i]) // Only the anchor shard's report has components.
 			if slices.ContainsFunc(components, func(c api.Component) bool { return c.SKU == string(sku) }) {
 				whole = of
 			}
@@ -91,7 +94,7 @@ func (r *core) checkUnneeded(ctx context.Context, sku allocator.SKU) error {
 	return err
 }
 
-// composed lists the SKUs with components.
+// listBundles returns the names of all bundles in the cluster.
 func (r *core) composed(ctx context.Context) (all []allocator.SKU, err error) {
 	for anchor := range allocator.ShardID(r.inUse) {
 		ask := shardrpc.SKUsRequest{Shard: anchor, Composed: true, Limit: shardrpc.MaxSKUsPerRequest}
@@ -112,16 +115,17 @@ func (r *core) composed(ctx context.Context) (all []allocator.SKU, err error) {
 	return all, nil
 }
 
-// bundle is a SKU with components, of which somebody wants to know how many there are.
+// bundleAvailability is a bundle whose availability is being computed from its components.
 type bundle struct {
 	components []api.Component
-	of         *api.Availability
-	units      int64 // how many its components have units for, whether these are on sale or not
+	of         *api.Availability // The result, which fillBundleAvailability completes.
+	// The number of bundles that the components' stock allows, whether or not they are on sale.
+	units int64
 }
 
 type bundles []bundle
 
-// with adds a SKU if it has components.
+// appendIfBundle appends the SKU of a cut to the list if that SKU is a bundle.
 func (b bundles) with(cut allocator.Cut, of *api.Availability) bundles {
 	for i := range cut {
 		if at := &cut[i]; at.Known && at.Anchor && at.Policy.Composed {
@@ -134,12 +138,14 @@ func (b bundles) with(cut allocator.Cut, of *api.Availability) bundles {
 
 type partsKey struct{}
 
-// WithParts has the requests of a context hold components only if may allows each.
+// WithComponentCheck returns a context whose requests may reserve a bundle only if check returns nil for each
+// component.
 func WithParts(ctx context.Context, may func(sku string) error) context.Context {
 	return context.WithValue(ctx, partsKey{}, may)
 }
 
-// assemble completes what is known of some bundles: there are as many as their components allow.
+// fillBundleAvailability reads the components of the bundles, and limits each bundle's availability to what its
+// components allow.
 func (r *stock) assemble(ctx context.Context, all bundles, strong bool) (err error) {
 	parts := make(map[allocator.SKU]shardrpc.Gathered)
 	for _, b := range all {
@@ -150,23 +156,34 @@ func (r *stock) assemble(ctx context.Context, all bundles, strong bool) (err err
 	asOf := r.now()
 	if strong {
 		for sku := range parts {
-			if parts[sku], err = r.exactCut(ctx, sku, true); err != nil {
+			parts[sku], err = r.exactCut(ctx, sku, true)
+			if err != nil {
 				return err
 			}
 		}
-	} else if err = r.lookAt(ctx, slices.Collect(maps.Keys(parts)), func(sku allocator.SKU, all shardrpc.Gathered, _ time.Time) {
-		all.Waiting = nil
-		parts[sku] = all
-	}); err != nil {
-		return err
+	} else {
+		skus := slices.Collect(maps.Keys(parts))
+		err = r.lookAt(ctx, skus, func(sku allocator.SKU, cut shardrpc.Gathered, _ time.Time) {
+			cut.Waiting = nil
+			parts[sku] = cut
+		})
+		if err != nil {
+			return err
+		}
 	}
 	for i := range all {
 		b := &all[i]
-		b.units, b.of.Available, b.of.InStock, b.of.SoldOut, b.of.MayReturn = math.MaxInt64, math.MaxInt64, math.MaxInt64, false, true
+		// Start without any limit. Each component then lowers the values.
+		b.units = math.MaxInt64
+		b.of.Available = math.MaxInt64
+		b.of.InStock = math.MaxInt64
+		b.of.SoldOut = false
+		b.of.MayReturn = true
 		for _, c := range b.components {
-			b.units = min(b.units, int64(availableOnce(parts[allocator.SKU(c.SKU)].Cut))/c.Quantity)
-			part, err := r.availability(allocator.SKU(c.SKU), allocator.Quantity(c.Quantity), parts[allocator.SKU(c.SKU)], asOf)
-			if err != nil { // it was deleted since
+			sku := allocator.SKU(c.SKU)
+			b.units = min(b.units, int64(availableOnce(parts[sku].Cut))/c.Quantity)
+			part, err := r.availability(sku, allocator.Quantity(c.Quantity), parts[sku], asOf)
+			if err != nil { // The component was deleted in the meantime.
 				part = api.Availability{Status: api.SaleSoldOut, SoldOut: true}
 			}
 			include(b.of, &part)
@@ -176,17 +193,18 @@ func (r *stock) assemble(ctx context.Context, all bundles, strong bool) (err err
 	return nil
 }
 
-// saleOrder has the reasons why something is not for sale, the first that counts first.
+// statusPrecedence orders the sale statuses. A bundle gets the earliest status that it or any component has.
 var saleOrder = []api.SaleStatus{api.SalePaused, api.SaleNotOpen, api.SaleEnded, api.SaleSoldOut, api.SaleOn}
 
-// include narrows the availability of a bundle by that of a component.
+// limitByComponent restricts the availability of a bundle by the availability of one component.
 func include(a, part *api.Availability) {
 	a.Status = saleOrder[min(slices.Index(saleOrder, a.Status), slices.Index(saleOrder, part.Status))]
 	a.Available = min(a.Available, part.Available)
 	if a.Status != api.SaleOn {
 		a.Available = 0
 	}
-	if a.InStock = min(a.InStock, part.InStock, a.Available); part.InStock == 0 {
+	a.InStock = min(a.InStock, part.InStock, a.Available)
+	if part.InStock == 0 {
 		a.ExpectedAt = max(a.ExpectedAt, part.ExpectedAt)
 	}
 	a.SoldOut = a.SoldOut || part.SoldOut

@@ -10,7 +10,7 @@ import (
 	"stockade/router/api"
 )
 
-// putBundle makes a SKU that consists of others.
+// putBundle creates a bundle with the given components.
 func putBundle(t *testing.T, r *Router, sku string, components ...api.Component) {
 	t.Helper()
 	req := PutSKURequest{SKU: sku}
@@ -20,7 +20,7 @@ func putBundle(t *testing.T, r *Router, sku string, components ...api.Component)
 	}
 }
 
-// TestBundles sells SKUs that consist of others, on several shards: what is held, and what is left of each.
+// TestBundles reserves bundles on several shards, and checks the reserved lines and the remaining availability.
 func TestBundles(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.newest(t)
@@ -53,21 +53,22 @@ func TestBundles(t *testing.T) {
 		}
 		a, err2 := r.Availability(t.Context(), "bundle", false)
 		if text != step.want || a.Available != step.left || a.SoldOut != (step.left == 0) || err2 != nil {
-			t.Errorf("%s: %s (%v), not %s; then %+v (%v)", step.req.IdempotencyKey, text, err, step.want, a, err2)
+			t.Errorf("key %s: got %s (error %v), want %s; then the availability is %+v (error %v), want %d", step.req.IdempotencyKey, text, err, step.want, a, err2, step.left)
 		}
 	}
 	if a, err := r.Availability(t.Context(), "big", true); err != nil || a.Available != 1 || a.Status != api.SaleOn {
-		t.Errorf("strong: %+v (%v)", a, err)
+		t.Errorf("a strong read returned %+v, %v, want 1 bundle on sale", a, err)
 	}
 	if s, err := r.Stock(t.Context(), "big", true); err != nil || s.SKU().Available != 1 || len(s.SKU().Components) != 1 {
-		t.Errorf("the document: %+v (%v)", s.SKU(), err)
+		t.Errorf("the SKU document is %+v (error %v), want 1 available bundle with 1 component", s.SKU(), err)
 	}
 	if all, err := r.AvailableOf(t.Context(), []allocator.SKU{"lamp", "big"}); err != nil || all["lamp"] != 5 || all["big"] != 1 {
-		t.Errorf("the list: %v (%v)", all, err)
+		t.Errorf("the available units are %v (error %v), want 5 of lamp and 1 of big", all, err)
 	}
 }
 
-// TestBundleInAChange changes a cart to hold bundles. What was refused stays refused.
+// TestChangeToBundle changes a reservation to contain bundles. A retry of a rejected change must be rejected again,
+// even after a restock.
 func TestBundleInAChange(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.newest(t)
@@ -85,7 +86,7 @@ func TestBundleInAChange(t *testing.T) {
 			text = err.Error()
 		}
 		if text != step.want {
-			t.Errorf("%+v: %s", step, text)
+			t.Errorf("the change %+v returned %s, want %s", step, text, step.want)
 		}
 		if step.units == 2 {
 			put := &api.RestockRequest{Quantity: 9}
@@ -96,7 +97,8 @@ func TestBundleInAChange(t *testing.T) {
 	}
 }
 
-// TestBundlesAreWhatTheyAre: such a SKU has no stock, and its components have no others.
+// TestBundleRules checks that a bundle has no stock, that its components must be existing ordinary SKUs, and that
+// its own policy applies.
 func TestBundlesAreWhatTheyAre(t *testing.T) {
 	r := newFakeCluster(t, 4).newest(t)
 	put(t, r, "lamp", 3)
@@ -105,22 +107,23 @@ func TestBundlesAreWhatTheyAre(t *testing.T) {
 		req := PutSKURequest{SKU: "other"}
 		req.Components = []api.Component{{SKU: sku, Quantity: 1}}
 		if _, err := r.PutSKU(t.Context(), &req); !isInvalid(err) {
-			t.Errorf("a component %s: %v", sku, err)
+			t.Errorf("a bundle with the component %s returned %v, want an *Invalid", sku, err)
 		}
 	}
 	if _, err := r.Restock(t.Context(), "bundle", "", &api.RestockRequest{Quantity: 1}); !refusedWith(err, allocator.CodeSKUComposed) {
-		t.Errorf("restock: %v", err)
+		t.Errorf("restocking a bundle returned %v, want CodeSKUComposed", err)
 	}
 	got, err := r.PatchSKU(t.Context(), "bundle", 0, func(p *api.PatchSKURequest) error { p.MaxPerReservation = 1; return nil })
 	if err != nil || got.Version != 2 {
-		t.Errorf("another policy: %+v (%v)", got, err)
+		t.Errorf("patching the bundle returned %+v, %v, want version 2", got, err)
 	}
 	if _, err := r.Reserve(t.Context(), one("bundle", 2, "k")); !refusedWith(err, allocator.CodeQuantityLimitExceeded) {
-		t.Errorf("beyond its policy: %v", err)
+		t.Errorf("exceeding the bundle's max_per_reservation returned %v, want CodeQuantityLimitExceeded", err)
 	}
 }
 
-// TestTokenForAChoice: a purchase token is good for the first SKU that a line names, and for what that consists of.
+// TestPurchaseTokenCoversFirstCandidate checks that a purchase token is valid only for the first SKU of a line and
+// for that SKU's components.
 func TestTokenForAChoice(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.newest(t)
@@ -146,7 +149,7 @@ func TestTokenForAChoice(t *testing.T) {
 		{cart(token("plain"), anyOf(2, "plain", "rare")), false},
 	} {
 		if _, err := r.Reserve(t.Context(), step.req); step.ok && err != nil || !step.ok && !refusedWith(err, allocator.CodeTokenRequired) {
-			t.Errorf("%d: %v", i, err)
+			t.Errorf("step %d returned %v, want success = %v, or else CodeTokenRequired", i, err, step.ok)
 		}
 	}
 }

@@ -11,28 +11,37 @@ import (
 	"stockade/router/api"
 )
 
-// choice is what a cart leaves open: from which SKUs its lines are filled, and with how many units. The router tries the best cart that
-// may be possible, as an ordinary one with the key of the request, and learns from each refusal what a SKU has at most. So the home shard sees
-// whatever was taken at an earlier attempt, and answers with that; and a SKU is passed over only when the shard has refused it, with
-// units of all other shards in view.
+// cartSearch finds the SKUs and quantities for a cart with bundles or flexible lines (any_of, at_least).
 //
-// pick.go has what is best. When a line can't be filled a request waits for all its SKUs at once, see anywhere.go.
+// The router sends the best cart that may still be possible as an ordinary command. Each rejection reveals an upper
+// bound for one SKU, from which the router plans the next attempt. This has two consequences:
+//   - All attempts have the request's idempotency key. If an earlier attempt succeeded, the home shard replays its
+//     result.
+//   - A SKU is skipped only after the home shard has rejected it, taking the stock of all other shards into
+//     account.
+//
+// cart_plan.go chooses the best cart, and cart_retry.go sends the attempts. If a line cannot be filled, the request
+// can wait for all of the line's SKUs at once (see cart_wait.go).
 type choice struct {
 	picks []pick
-	parts map[string][]api.Component // what SKUs of the picks consist of, as far as that has turned out
-	known map[string]supply          // of the SKUs that were refused
-	until time.Time                  // how long the request may wait for units, once nothing is there; zero: not at all, or not any more
+	parts map[string][]api.Component // The components of each SKU that has turned out to be a bundle.
+	known map[string]supply          // The bounds for each SKU that was rejected.
+	// The end of the wait for units. It is zero if the request may not wait, or has waited already.
+	until time.Time
 
-	inStock bool // shards can be asked for units that are there
-	holds   bool // the cart is that of a change, with what it holds already
-	settled bool // a change was asked for as if there were nothing else
+	inStock bool // The cluster's format supports lines that must not be backordered.
+	// The cart belongs to a change, so it includes units that are already reserved.
+	holds bool
+	// The last attempt of a change or exchange was sent, as a cart without alternatives.
+	settled bool
 }
 
 func newChoice() *choice {
 	return &choice{parts: make(map[string][]api.Component), known: make(map[string]supply)}
 }
 
-// choiceOf reads the lines of a cart; nil: they leave nothing open. The error is an *Invalid.
+// cartSearchFor returns the search for a cart. It returns nil if no line is flexible, and an *Invalid if a SKU
+// appears twice in any_of lists.
 func choiceOf(lines []api.Line) (*choice, error) {
 	if !slices.ContainsFunc(lines, func(l api.Line) bool { return l.AnyOf != nil || l.AtLeast != 0 }) {
 		return nil, nil
@@ -56,7 +65,8 @@ func choiceOf(lines []api.Line) (*choice, error) {
 	return c, nil
 }
 
-// lines is the cart that is tried now: a SKU with components stands for these. The error is an *Invalid.
+// commandLines returns the currently planned cart, with each bundle replaced by its components. It returns an
+// *Invalid if the cart exceeds a limit.
 func (c *choice) lines() ([]allocator.Line, error) {
 	lines := make([]api.Line, 0, len(c.picks))
 	for i := range c.picks {
@@ -76,21 +86,27 @@ func (c *choice) lines() ([]allocator.Line, error) {
 	return merged, err
 }
 
-// there has a bit for each line of a command that takes only units which are there: a line of the request with other SKUs takes
-// it, and nothing says yet that they are not.
+// inStockMask sets bit i if line i of a command must not be backordered. That is the case if the SKU comes from an
+// any_of with alternatives, and no rejection has shown yet that it has too few units in stock.
 func (c *choice) there(lines []allocator.Line) (bits uint32) {
 	for i, l := range lines {
-		s, known := c.known[string(l.SKU)]
-		if c.inStock && !c.settled && (!known || int64(l.Quantity) <= s.there) && slices.ContainsFunc(c.picks, func(p pick) bool {
-			return len(p.places) > 1 && slices.ContainsFunc(p.places, func(at place) bool { return at.takes > 0 && c.unitsIn(at.sku, string(l.SKU)) > 0 })
-		}) {
+		if !c.inStock || c.settled {
+			break
+		}
+		sku := string(l.SKU)
+		s, known := c.known[sku]
+		mayBeInStock := !known || int64(l.Quantity) <= s.there
+		takesSKU := func(at place) bool { return at.takes > 0 && c.unitsIn(at.sku, sku) > 0 }
+		hasAlternatives := func(p pick) bool { return len(p.places) > 1 && slices.ContainsFunc(p.places, takesSKU) }
+		if mayBeInStock && slices.ContainsFunc(c.picks, hasAlternatives) {
 			bits |= 1 << i
 		}
 	}
 	return bits
 }
 
-// unitsIn is how many units of a SKU are asked for with one of another: it is the same, a component, or neither.
+// unitsPerItem returns how many units of sku are needed for one unit of item. That is the component's quantity if
+// item is a bundle that contains sku, 1 if both are the same SKU, and 0 otherwise.
 func (c *choice) unitsIn(of, sku string) int64 {
 	if i := slices.IndexFunc(c.parts[of], func(part api.Component) bool { return part.SKU == sku }); i >= 0 {
 		return c.parts[of][i].Quantity
@@ -101,12 +117,13 @@ func (c *choice) unitsIn(of, sku string) int64 {
 	return 0
 }
 
-// names reports whether a line may take a SKU.
+// lineMayUse reports whether a SKU is a candidate of the line, or a component of a candidate.
 func (c *choice) names(p *pick, sku string) bool {
 	return slices.ContainsFunc(p.places, func(at place) bool { return c.unitsIn(at.sku, sku) > 0 })
 }
 
-// choice adds what a request leaves open to its fingerprint; nil: nothing.
+// flexibleLines appends the any_of, split and at_least values of a cart to the encoding. It appends nothing if c is
+// nil.
 func (b body) choice(c *choice) body {
 	if c == nil {
 		return b
@@ -123,19 +140,22 @@ func (b body) choice(c *choice) body {
 	return b
 }
 
-// passes reports whether the refusal of a SKU leaves the others of its line. Limits don't: who has reached that of one
-// place shall not go on at the next.
+// allowsNextCandidate reports whether a line may try its other SKUs after a rejection with the given code. Limits
+// are final, so that a buyer who has reached the limit at one location cannot continue at the next.
 func passes(code allocator.Code) bool {
 	switch code {
-	case allocator.CodeSKUNotFound, allocator.CodeSKUPaused, allocator.CodeSaleNotOpen, allocator.CodeNotThere, allocator.CodeInsufficientStock:
+	case allocator.CodeSKUNotFound, allocator.CodeSKUPaused, allocator.CodeSaleNotOpen,
+		allocator.CodeNotThere, allocator.CodeInsufficientStock:
 		return true
 	}
 	return false
 }
 
-// next goes on after a refusal; false: it stands. A line that can't be filled is returned as short if some SKU only lacked units.
+// replan plans the next attempt after a rejection. retry is false if no other cart is possible. In that case,
+// unfilled is a line that cannot be filled and has a candidate that is merely out of stock, or nil.
 func (c *choice) next(no *Refusal) (short *pick, more bool) {
-	if sku := string(no.SKU); c.asks(sku) == 0 { // a leader of format 4 gives the answer to another attempt, which is elsewhere in the list
+	if sku := string(no.SKU); c.asks(sku) == 0 {
+		// A leader that uses format 4 can respond with the result of another attempt, which tried another candidate.
 		return nil, slices.ContainsFunc(c.picks, func(p pick) bool { return c.names(&p, sku) })
 	}
 	if !passes(no.Code) {
@@ -149,7 +169,8 @@ func (c *choice) next(no *Refusal) (short *pick, more bool) {
 	return nil, p == nil
 }
 
-// explain has the last refusal of a line name all SKUs of it. That they lack units comes first, because it may pass.
+// explainRejection extends the final rejection of a flexible line to cover all its candidates. If any candidate is
+// merely out of stock, the code becomes CodeInsufficientStock, because a later request may succeed.
 func (c *choice) explain(err error) {
 	no, refused := errors.AsType[*Refusal](err)
 	if !refused || !passes(no.Code) {
@@ -163,18 +184,24 @@ func (c *choice) explain(err error) {
 	var all []allocator.Shortage
 	for _, at := range p.places {
 		if s, refused := c.supplyOf(at); refused {
-			all = append(all, allocator.Shortage{SKU: allocator.SKU(at.sku), Requested: allocator.Quantity(p.least()), Available: s.has})
+			all = append(all, allocator.Shortage{
+				SKU: allocator.SKU(at.sku), Requested: allocator.Quantity(p.least()), Available: s.has,
+			})
 		}
 	}
 	if len(p.places) > 1 {
 		no.AnyOf, no.Split = *p.AnyOf, p.Split
 	}
-	if len(all) < len(p.places) { // it was refused before, and this is the first answer again
+	// The shard replayed a stored rejection, so not all candidates were tried.
+	if len(all) < len(p.places) {
 		return
 	}
 	no.Shortages = all
 	if short := c.short(p); len(short) > 0 {
 		first := all[short[0]]
-		no.Code, no.SKU, no.Requested, no.Available = allocator.CodeInsufficientStock, first.SKU, first.Requested, first.Available
+		no.Code = allocator.CodeInsufficientStock
+		no.SKU = first.SKU
+		no.Requested = first.Requested
+		no.Available = first.Available
 	}
 }

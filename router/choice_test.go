@@ -12,15 +12,15 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// newest is a router of a cluster that uses the newest format.
+// routerWithNewestFormat returns a router for a cluster that uses the newest format.
 func (c *fakeCluster) newest(t *testing.T) *Router {
 	return c.router(t, func(r *Router) { r.members.(*fakeMembers).cluster.Format = format.Newest })
 }
 
-// anyOf is a line for some units of one of several SKUs.
+// anyOf returns a line that requests units of any one of the SKUs.
 func anyOf(units int64, skus ...string) api.Line { return api.Line{AnyOf: &skus, Quantity: units} }
 
-// TestAnyOf reserves from places of which some are empty, paused or unknown, on several shards.
+// TestAnyOf reserves from locations that are empty, paused, unknown or stocked, on several shards.
 func TestAnyOf(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.newest(t)
@@ -59,12 +59,13 @@ func TestAnyOf(t *testing.T) {
 			text = "again " + text
 		}
 		if text != step.want {
-			t.Errorf("%s %+v: %s (%v), not %s", step.key, step.lines, text, err, step.want)
+			t.Errorf("key %s, lines %+v: got %s (error %v), want %s", step.key, step.lines, text, err, step.want)
 		}
 	}
 }
 
-// TestAnyOfTakesStockFirst: units that are there come before those that can be sold ahead, whatever the order of the places.
+// TestAnyOfTakesStockFirst checks that units in stock are preferred to backorders, whatever the order of the
+// locations.
 func TestAnyOfTakesStockFirst(t *testing.T) {
 	c := newFakeCluster(t, 1)
 	r := c.router(t, func(r *Router) { r.members.(*fakeMembers).cluster.Format = format.Facts })
@@ -79,12 +80,13 @@ func TestAnyOfTakesStockFirst(t *testing.T) {
 			got = err.Error()
 		}
 		if got != want {
-			t.Errorf("buyer %d gets %s, not %s", i, got, want)
+			t.Errorf("buyer %d got %s, want %s", i, got, want)
 		}
 	}
 }
 
-// TestAnyOfWaitsEverywhere: a request waits for each place that only lacks units, and is refused when all have refused it.
+// TestAnyOfWaitsOnAllCandidates checks that a request waits for every location that is merely out of stock, and is
+// rejected once all of them have rejected it.
 func TestAnyOfWaitsEverywhere(t *testing.T) {
 	for _, delivered := range []string{"b", ""} {
 		c := newFakeCluster(t, 1)
@@ -112,12 +114,13 @@ func TestAnyOfWaitsEverywhere(t *testing.T) {
 		c.Release()
 		got := <-answer
 		if delivered != "" && (got.Err != nil || c.Reserved("b") != 1) || delivered == "" && !refusedWith(got.Err, allocator.CodeInsufficientStock) {
-			t.Errorf("a unit comes to %q: %+v", delivered, got)
+			t.Errorf("with a restock of %q, got %+v, want a unit of that SKU, or CodeInsufficientStock without a restock", delivered, got)
 		}
 	}
 }
 
-// TestAnyOfChange: a refused change stays refused, whatever came in since, and a repeated one gets its first answer.
+// TestAnyOfChange checks that the retry of a change with any_of gets the first result, whether that was a success
+// or a rejection.
 func TestAnyOfChange(t *testing.T) {
 	c := newFakeCluster(t, 1)
 	r := c.newest(t)
@@ -138,12 +141,13 @@ func TestAnyOfChange(t *testing.T) {
 	}{{"1", 3, "[{b 3}]"}, {"2", 1, "[{a 1} {b 0}]"}, {"1", 3, "[{b 3}]"}, {"3", 7, "rejected: insufficient-stock"}, {"3", 7, "rejected: insufficient-stock"}}
 	for _, step := range steps {
 		if got := change(step.key, step.units); got != step.want {
-			t.Errorf("%+v: %s", step, got)
+			t.Errorf("the change %+v returned %s, want %s", step, got, step.want)
 		}
 	}
 }
 
-// TestAnyOfLosesAnswers repeats a request while answers are lost: it takes units once, wherever they are.
+// TestAnyOfWithLostResponses retries a request while responses are lost. It must reserve units only once, even if a
+// preferred SKU is restocked in between.
 func TestAnyOfLosesAnswers(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.newest(t)
@@ -156,24 +160,24 @@ func TestAnyOfLosesAnswers(t *testing.T) {
 	}
 	again := reserve(t, r, cart("k", anyOf(1, "a", "b")))
 	if !again.Replayed || fmt.Sprint(again.Reservation.Lines) != fmt.Sprint(first.Reservation.Lines) || c.Reserved("b") != 1 || c.Reserved("a") != 0 {
-		t.Errorf("first %+v, again %+v", first, again)
+		t.Errorf("the request returned %+v and its retry %+v, want a replay with one unit of b reserved", first, again)
 	}
 }
 
-// TestAnyOfIsRefused covers what is wrong with a request, before a shard sees it.
+// TestAnyOfValidation covers the requests that the router rejects before a shard sees them.
 func TestAnyOfIsRefused(t *testing.T) {
 	c := newFakeCluster(t, 1)
 	r := c.newest(t)
 	for _, lines := range [][]api.Line{{anyOf(1, "a", "a")}, {anyOf(1, "a", "b"), anyOf(1, "b", "c")}} {
 		if _, err := r.Reserve(t.Context(), cart("k", lines...)); !isInvalid(err) {
-			t.Errorf("%+v: %v", lines, err)
+			t.Errorf("the lines %+v returned %v, want an *Invalid", lines, err)
 		}
 	}
 	if _, err := r.Confirm(t.Context(), allocator.ReservationID{Seq: 1}, anyOf(1, "a", "b")); !isInvalid(err) {
-		t.Errorf("confirm: %v", err)
+		t.Errorf("a confirm with any_of returned %v, want an *Invalid", err)
 	}
 	if _, err := c.router(t).Reserve(t.Context(), cart("k", anyOf(1, "a", "b"))); fmt.Sprint(err) != "not applied: shard 0: not-ready" {
-		t.Errorf("in format 3: %v", err)
+		t.Errorf("any_of before format 4 returned %v, want a not-ready error", err)
 	}
 }
 

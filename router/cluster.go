@@ -15,26 +15,26 @@ import (
 )
 
 const (
-	// statusPatience is how long a node may take to answer before it is reported as
-	// not alive.
+	// statusTimeout is how long a node may take to respond before it is reported as down.
 	statusPatience = time.Second
 
-	// nodesFreshFor is how long one read of all nodes answers further requests:
-	// after a node's failure many clients ask at once.
+	// nodesCacheTTL is how long Nodes reuses one read of all nodes. After a node fails, many clients request the
+	// list at once.
 	nodesFreshFor = time.Second
 )
 
-// cluster are the operations on nodes and replicas.
+// clusterOps implements the operations on nodes, replicas and cluster-wide settings.
 type cluster struct {
 	*core
 
-	mu   sync.Mutex // held while reading for Nodes, so that concurrent requests share the result
+	// Nodes holds it while reading, so that concurrent requests share the result.
+	mu   sync.Mutex
 	last api.Cluster
-	at   time.Time // when last was read
+	at   time.Time
 }
 
-// Cluster returns the nodes and shards. It does not fail if nodes do: those that
-// don't answer within a second are reported as not alive.
+// Cluster returns the status of all nodes and shards. A node that does not respond within a second is reported as
+// down, and does not cause an error.
 func (r *cluster) Cluster(ctx context.Context) (v api.Cluster, err error) {
 	ctx, end, err := r.during(ctx, anyOther)
 	if err != nil {
@@ -44,22 +44,22 @@ func (r *cluster) Cluster(ctx context.Context) (v api.Cluster, err error) {
 	return r.look(ctx), nil
 }
 
-// Nodes is Cluster for clients that search for nodes; the answer may be a second
-// old.
+// Nodes is Cluster for clients that discover nodes. The result may be up to a second old.
 func (r *cluster) Nodes(ctx context.Context) (api.Cluster, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if time.Since(r.at) < nodesFreshFor {
 		return r.last, nil
 	}
-	v, err := r.Cluster(context.WithoutCancel(ctx)) // others may use the result
+	v, err := r.Cluster(context.WithoutCancel(ctx)) // Other requests share the result.
 	if err == nil {
 		r.last, r.at = v, time.Now()
 	}
 	return v, err
 }
 
-// look merges the reports of all nodes. What it says of a node that is not alive is from its last report.
+// readStatus requests the status of all nodes and merges the responses. The data of a node that is down comes from
+// its last report.
 func (r *cluster) look(ctx context.Context) api.Cluster {
 	ctx, cancel := context.WithTimeout(ctx, statusPatience)
 	defer cancel()
@@ -76,8 +76,16 @@ func (r *cluster) look(ctx context.Context) api.Cluster {
 	for i, m := range all {
 		member, _ := of.Member(m.Node)
 		v.Nodes[i] = api.Node{
-			ID: string(m.Node), HTTP: m.Status.HTTP, Ops: m.Status.Ops, Peer: m.Status.Peer, Alive: m.Err == nil,
-			MemoryUsed: m.Status.Memory, Version: m.Status.Version, Format: int(m.Status.Newest), Zone: member.Zone, State: cmp.Or(string(member.State), "serving"),
+			ID:         string(m.Node),
+			HTTP:       m.Status.HTTP,
+			Ops:        m.Status.Ops,
+			Peer:       m.Status.Peer,
+			Alive:      m.Err == nil,
+			MemoryUsed: m.Status.Memory,
+			Version:    m.Status.Version,
+			Format:     int(m.Status.Newest),
+			Zone:       member.Zone,
+			State:      cmp.Or(string(member.State), "serving"),
 		}
 		if m.Err != nil {
 			v.Nodes[i].Seen = api.TimeOf(lostSince(all, m.Node))
@@ -97,15 +105,18 @@ func (r *cluster) look(ctx context.Context) api.Cluster {
 	markFallbackNodes(&v)
 	v.FailureTolerance = tolerance(&v)
 	v.ReturnsForSeconds = of.ReturnsMS / 1000
-	for shard := 0; shard < r.selling(); shard++ { // some may have been raised by their leaders, or not lowered yet
+	// A shard's return window can be longer than the configured one, if its leader has raised it or not lowered it yet.
+	for shard := 0; shard < r.selling(); shard++ {
 		if list := claims(allocator.ShardID(shard), all); len(list) > 0 {
-			v.ReturnsForSeconds = max(v.ReturnsForSeconds, (int64(list[0].ReturnsFor)+1)/1000) // the longest lacks a millisecond
+			// Shards store the maximum window as one millisecond less.
+			v.ReturnsForSeconds = max(v.ReturnsForSeconds, (int64(list[0].ReturnsFor)+1)/1000)
 		}
 	}
 	return v
 }
 
-// faultOf is why a node has ended, as it says itself or said to others when it did.
+// faultOf returns the fault that made a node exit, as the node reports it or as it reported it to its peers. It
+// returns nil if there is none.
 func faultOf(all []shardrpc.MemberStatus, m *shardrpc.MemberStatus) *shardrpc.Fault {
 	for i := range all {
 		if f := all[i].Status.Ended[m.Node]; f != nil && all[i].Err == nil && m.Err != nil {
@@ -115,8 +126,8 @@ func faultOf(all []shardrpc.MemberStatus, m *shardrpc.MemberStatus) *shardrpc.Fa
 	return m.Status.Fault
 }
 
-// wayBackUntil is when the cluster changes by itself to a newer format that all nodes know, to the minute; zero: it does
-// not.
+// rollbackWindowEnd returns when the cluster will switch automatically to a newer format that all nodes support,
+// rounded to the minute. It returns the zero time if no switch is scheduled.
 func wayBackUntil(all []shardrpc.MemberStatus, now time.Time) (until time.Time) {
 	for i := range all {
 		left := time.Duration(all[i].Status.WayBack) * time.Millisecond
@@ -127,8 +138,9 @@ func wayBackUntil(all []shardrpc.MemberStatus, now time.Time) (until time.Time) 
 	return until.Round(time.Minute)
 }
 
-// lostSince is when a node that does not answer was lost: when the first of the others noticed, so that all
-// tell the same. Without that it is the time of its last report; zero: there is none.
+// unreachableSince returns the earliest time at which a live node lost contact with the given node, so that all
+// routers report the same time. If no node has noticed, it returns the time of the node's last report, or the zero
+// time without one.
 func lostSince(all []shardrpc.MemberStatus, id shardrpc.NodeID) (since time.Time) {
 	for i := range all {
 		if at := all[i].Status.Lost[id]; all[i].Err == nil && !at.IsZero() && (since.IsZero() || at.Before(since)) {
@@ -141,7 +153,7 @@ func lostSince(all []shardrpc.MemberStatus, id shardrpc.NodeID) (since time.Time
 	return since
 }
 
-// tolerance is how many nodes may fail without stopping a shard.
+// failureTolerance returns how many more nodes can fail before a shard loses its quorum.
 func tolerance(v *api.Cluster) int {
 	least := len(v.Nodes)
 	for i := range v.Shards {
@@ -150,15 +162,15 @@ func tolerance(v *api.Cluster) int {
 	return max(least, 0)
 }
 
-// claim is one node's report on one shard.
+// shardReport is one node's report on one shard.
 type claim struct {
 	from shardrpc.NodeID
 	*shardrpc.ShardStatus
 }
 
-// claims lists the live nodes' reports on a shard, the most reliable first: those
-// with a leader, because an isolated replica may be alone in a higher term; then
-// the highest term, and within it the leader's own.
+// shardReports returns the live nodes' reports on a shard, the most reliable first. Reports that name a leader come
+// first, because an isolated replica may be alone in a higher term. They are then ordered by the highest term and
+// the highest applied index.
 func claims(shard allocator.ShardID, all []shardrpc.MemberStatus) (list []claim) {
 	for i := range all {
 		for j := range all[i].Status.Shards {
@@ -176,7 +188,7 @@ func claims(shard allocator.ShardID, all []shardrpc.MemberStatus) (list []claim)
 	return list
 }
 
-// mergeShard merges the nodes' reports on a shard.
+// mergeShardReports combines the nodes' reports on a shard into the shard's status.
 func mergeShard(shard allocator.ShardID, all []shardrpc.MemberStatus) api.Shard {
 	v := api.Shard{Shard: int(shard), Voters: []string{}, Replicas: []api.Replica{}}
 	list := claims(shard, all)
@@ -184,7 +196,9 @@ func mergeShard(shard allocator.ShardID, all []shardrpc.MemberStatus) api.Shard 
 		return v
 	}
 	best := list[0]
-	v.LeaderSince, v.Term, v.AppliedIndex = api.TimeOf(best.LeaderSince), best.Term, best.AppliedIndex
+	v.LeaderSince = api.TimeOf(best.LeaderSince)
+	v.Term = best.Term
+	v.AppliedIndex = best.AppliedIndex
 	for _, id := range best.Voters {
 		v.Voters = append(v.Voters, string(id))
 	}
@@ -193,14 +207,19 @@ func mergeShard(shard allocator.ShardID, all []shardrpc.MemberStatus) api.Shard 
 	for _, c := range list {
 		v.CommitIndex, slowest = max(v.CommitIndex, c.CommitIndex), min(slowest, c.AppliedIndex)
 		v.Replicas = append(v.Replicas, api.Replica{
-			Node: string(c.from), AppliedIndex: c.AppliedIndex, Rebuilding: c.Rebuilding, Applied: c.Commands, Hash: fmt.Sprintf("%016x", c.StateHash),
+			Node:         string(c.from),
+			AppliedIndex: c.AppliedIndex,
+			Rebuilding:   c.Rebuilding,
+			Applied:      c.Commands,
+			Hash:         fmt.Sprintf("%016x", c.StateHash),
 		})
 		if c.from == best.Leader {
 			v.AppliedIndex = c.AppliedIndex
 		}
 	}
-	// When the leader's node does not answer, the other replicas have not noticed yet.
-	if i := slices.IndexFunc(all, func(m shardrpc.MemberStatus) bool { return m.Node == best.Leader }); i >= 0 && all[i].Err == nil {
+	// A leader that does not respond counts as missing, even if the other replicas have not noticed yet.
+	leaderIndex := slices.IndexFunc(all, func(m shardrpc.MemberStatus) bool { return m.Node == best.Leader })
+	if leaderIndex >= 0 && all[leaderIndex].Err == nil {
 		leader := string(best.Leader)
 		v.Leader = &leader
 	} else if best.Leader != "" {

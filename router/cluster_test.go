@@ -20,12 +20,12 @@ func TestCluster(t *testing.T) {
 	r := c.router(t)
 	v, err := r.Cluster(t.Context())
 	if err != nil || v.ClusterID != "c1" || len(v.Nodes) != 3 || len(v.Shards) != 4 || v.FailureTolerance != 1 || v.RetentionSeconds != 900 {
-		t.Fatalf("got %+v (%v)", v, err)
+		t.Fatalf("Cluster returned %+v, %v, want 3 nodes, 4 shards and a failure tolerance of 1", v, err)
 	}
 	c.SetDown("n2", true)
 	v, err = r.Cluster(t.Context())
 	if err != nil || v.FailureTolerance != 0 || v.Nodes[1].Alive || v.Nodes[1].HTTP != "http-n2" || !v.Nodes[0].Alive {
-		t.Errorf("with a node down: %+v (%v)", v, err)
+		t.Errorf("with n2 down, Cluster returned %+v, %v, want n2 down with its last address, and a failure tolerance of 0", v, err)
 	}
 	for i, s := range v.Shards {
 		want := c.Leader(allocator.ShardID(i))
@@ -38,8 +38,8 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// TestNodesIsShared: a read of the nodes serves all requests within a second, and continues
-// if its first request ends.
+// TestNodesIsCached checks that one read of the nodes serves all requests for a second, and completes even if the
+// first request is canceled.
 func TestNodesIsShared(t *testing.T) { simtime.Test(t, nodesIsShared) }
 
 func nodesIsShared(t *testing.T) {
@@ -60,19 +60,19 @@ func nodesIsShared(t *testing.T) {
 	gone, leave := context.WithCancel(t.Context())
 	leave()
 	if n := alive(gone); n != 3 {
-		t.Errorf("%d nodes alive for a client that has gone", n)
+		t.Errorf("a canceled request sees %d live nodes, want 3", n)
 	}
 	c.SetDown("n2", true)
 	if n := alive(t.Context()); n != 3 {
-		t.Errorf("%d nodes alive within the second", n)
+		t.Errorf("a request within the cache TTL sees %d live nodes, want 3", n)
 	}
 	<-time.After(nodesFreshFor)
 	if n := alive(t.Context()); n != 2 {
-		t.Errorf("%d nodes alive after it", n)
+		t.Errorf("a request after the cache TTL sees %d live nodes, want 2", n)
 	}
 }
 
-// TestMergeOfStatuses has the nodes' reports on one shard, and the expected result.
+// TestMergeShardReports checks the status that results from the nodes' reports on one shard.
 func TestMergeOfStatuses(t *testing.T) {
 	say := func(id string, s shardrpc.ShardStatus) shardrpc.MemberStatus {
 		s.Voters = []shardrpc.NodeID{"c", "a", "b"}
@@ -87,7 +87,7 @@ func TestMergeOfStatuses(t *testing.T) {
 		said []shardrpc.MemberStatus
 		want string
 	}{
-		"all well": {
+		"healthy": {
 			[]shardrpc.MemberStatus{
 				say("a", shardrpc.ShardStatus{Leader: "b", Term: 3, CommitIndex: 9, AppliedIndex: 7}),
 				say("b", shardrpc.ShardStatus{Leader: "b", Term: 3, CommitIndex: 10, AppliedIndex: 10, Ready: true}),
@@ -123,7 +123,7 @@ func TestMergeOfStatuses(t *testing.T) {
 			[]shardrpc.MemberStatus{say("a", shardrpc.ShardStatus{Term: 5}), dead("b"), dead("c")},
 			"leader  term 5 commit 0 applied 0 lag 0",
 		},
-		"nobody answers": {
+		"no node responds": {
 			[]shardrpc.MemberStatus{dead("a"), dead("b"), dead("c")},
 			"leader  term 0 commit 0 applied 0 lag 0",
 		},
@@ -136,7 +136,8 @@ func TestMergeOfStatuses(t *testing.T) {
 	}
 }
 
-// TestSince has a leader die: it is down, and its shard without a leader, since the first of the others noticed.
+// TestOutageStartTime checks that a failed leader counts as down, and its shard as leaderless, from the time at
+// which the first other node noticed.
 func TestSince(t *testing.T) {
 	at := time.UnixMilli(1_000_000)
 	says := func(id shardrpc.NodeID, lost time.Duration) shardrpc.MemberStatus {
@@ -146,11 +147,11 @@ func TestSince(t *testing.T) {
 	}
 	all := []shardrpc.MemberStatus{says("a", time.Second), {Node: "b", Err: errors.New("down"), Status: shardrpc.Status{WallClock: at.Add(-time.Minute)}}, says("c", 0)}
 	if since, s := lostSince(all, "b"), mergeShard(0, all); !since.Equal(at) || s.LeaderSince != api.TimeOf(at) {
-		t.Errorf("down since %v, without a leader since %v, not %v", since, s.LeaderSince, at)
+		t.Errorf("the node is down since %v and the shard leaderless since %v, want %v for both", since, s.LeaderSince, at)
 	}
 }
 
-// TestReplicasOfAShard has the live nodes' reports on their replicas.
+// TestShardReplicas checks that a shard's status lists the replicas of the live nodes, sorted by node.
 func TestReplicasOfAShard(t *testing.T) {
 	say := func(id string, s shardrpc.ShardStatus) shardrpc.MemberStatus {
 		return shardrpc.MemberStatus{Node: shardrpc.NodeID(id), Status: shardrpc.Status{Shards: []shardrpc.ShardStatus{s}}}
@@ -174,19 +175,19 @@ func TestInternalCodesDoNotLeave(t *testing.T) {
 		switch code {
 		case allocator.CodeOK:
 			if err != nil {
-				t.Errorf("%v: %v", code, err)
+				t.Errorf("code %v returned %v, want nil", code, err)
 			}
 		case allocator.CodeMoved, allocator.CodeTransferGap, allocator.CodeOutboxFull:
 			if err == nil || errors.As(err, &refusal) {
-				t.Errorf("%v: %v", code, err)
+				t.Errorf("code %v returned %v, want an error that is not a rejection", code, err)
 			}
 		case allocator.CodeSKUUnknown:
 			if !refusedWith(err, allocator.CodeSKUNotFound) {
-				t.Errorf("%v: %v", code, err)
+				t.Errorf("code %v returned %v, want CodeSKUNotFound", code, err)
 			}
 		default:
 			if !refusedWith(err, code) {
-				t.Errorf("%v: %v", code, err)
+				t.Errorf("code %v returned %v, want a rejection with that code", code, err)
 			}
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// countParallel is how many counts of a batch are made at the same time: enough to share log entries, few enough
-// to leave room for sales.
+// maxParallelCounts limits how many inventory counts of a batch are proposed concurrently. It is high enough for
+// counts to share log entries, and low enough to leave capacity for sales.
 const countParallel = 256
 
 // CountItem is an inventory count to record.
@@ -24,17 +24,20 @@ type CountItem struct {
 	WrittenAt api.Time
 }
 
-// Counted is what became of a count.
+// CountOutcome is the outcome of one inventory count.
 type Counted struct {
 	api.CountedSKU
-	Replayed bool // the key was used before; this repeats its first answer
+	Replayed bool // The idempotency key was used before, and this is the stored result.
 	Err      error
 
-	policyVersion uint64 // As in Changed.
+	policyVersion uint64 // See SKUChange.policyVersion.
 }
 
-// Counts brings in what was counted of SKUs. The outcomes are in the order of the items. Refusals of an item:
-// CodeKeyReused, CodeKeyExpired, CodeSKUNotFound, CodeQuantityLimitExceeded, CodeBookedTooHigh, CodeCountTooOld, and ShippingUnknown. With an error nothing was done.
+// RecordCounts records inventory counts and returns their outcomes in the order of the items. If it returns an
+// error, nothing was applied.
+//
+// An item can fail with ShippingUnknown, or be rejected with CodeKeyReused, CodeKeyExpired, CodeSKUNotFound,
+// CodeQuantityLimitExceeded, CodeBookedTooHigh or CodeCountTooOld.
 func (r *skus) Counts(ctx context.Context, items []CountItem) ([]Counted, error) {
 	if err := r.upgraded(); err != nil {
 		return nil, err
@@ -51,23 +54,32 @@ func (r *skus) Counts(ctx context.Context, items []CountItem) ([]Counted, error)
 	return all, nil
 }
 
-// AfterCounts tells what would be on hand after counts that say when they were made.
+// PreviewCounts returns the on-hand level that each SKU would have after its count. Each item must have the time of
+// the count.
 func (r *skus) AfterCounts(ctx context.Context, items []*api.CountItem) ([]int64, error) {
 	after := make([]int64, len(items))
-	return after, r.atAnchors(ctx, len(items), func(i int) allocator.SKU { return allocator.SKU(items[i].SKU) }, func(ctx context.Context, ask shardrpc.ExistRequest, part []int) error {
+	skuAt := func(i int) allocator.SKU { return allocator.SKU(items[i].SKU) }
+	query := func(ctx context.Context, ask shardrpc.ExistRequest, part []int) error {
 		for _, i := range part {
-			ask.Counts = append(ask.Counts, allocator.Counted{Units: allocator.Quantity(items[i].Counted), At: allocator.Millis(items[i].CountedAt)})
+			ask.Counts = append(ask.Counts, allocator.Counted{
+				Units: allocator.Quantity(items[i].Counted), At: allocator.Millis(items[i].CountedAt),
+			})
 		}
 		a, err := r.dispatch.Ask(ctx, ask)
 		for n := 0; n < len(part) && err == nil; n++ {
 			after[part[n]] = int64(a.OnHand[n])
 		}
 		return err
-	})
+	}
+	return after, r.atAnchors(ctx, len(items), skuAt, query)
 }
 
-// atAnchors has a question of format 5 asked about n SKUs, in parts: each is the numbers of some that have the same anchor.
-func (r *skus) atAnchors(ctx context.Context, n int, sku func(int) allocator.SKU, ask func(context.Context, shardrpc.ExistRequest, []int) error) error {
+// queryAnchors groups n SKUs by anchor shard and calls query for each group, in chunks that fit one request. query
+// gets a request that lists the SKUs, and their indexes. It requires format 5.
+func (r *skus) atAnchors(
+	ctx context.Context, n int, sku func(int) allocator.SKU,
+	ask func(context.Context, shardrpc.ExistRequest, []int) error,
+) error {
 	if err := r.knows(format.Facts); err != nil {
 		return err
 	}
@@ -95,8 +107,8 @@ func (r *skus) atAnchors(ctx context.Context, n int, sku func(int) allocator.SKU
 	return nil
 }
 
-// count proposes one count at the SKU's anchor. When it is unknown whether units were shipped, it only finds out whether
-// the count was made before.
+// proposeCount proposes one inventory count to the SKU's anchor shard. If shippingUnknown is set, the shard only
+// replays an earlier count with the same key, and a first attempt fails with ShippingUnknown.
 func (r *skus) count(ctx context.Context, it *CountItem, unknown bool) Counted {
 	if err := r.dated("/counted_at", it.CountedAt); err != nil {
 		return Counted{CountedSKU: api.CountedSKU{SKU: it.SKU}, Err: err}
@@ -106,19 +118,32 @@ func (r *skus) count(ctx context.Context, it *CountItem, unknown bool) Counted {
 		body = body.number(int64(cmp.Or(it.WrittenAt, it.CountedAt)))
 	}
 	cmd := &allocator.Count{
-		Key: r.hash.key(domainCount, it.SKU, it.IdempotencyKey), KeyTime: keyTime(it.IdempotencyKey), Body: r.hash.fingerprint(body),
-		SKU: allocator.SKU(it.SKU), Counted: allocator.Quantity(it.Counted), Booked: allocator.Quantity(it.Booked), Reason: it.Reason,
-		At: allocator.Millis(it.CountedAt), Repeat: unknown,
+		Key:     r.hash.key(domainCount, it.SKU, it.IdempotencyKey),
+		KeyTime: keyTime(it.IdempotencyKey),
+		Body:    r.hash.fingerprint(body),
+		SKU:     allocator.SKU(it.SKU),
+		Counted: allocator.Quantity(it.Counted),
+		Booked:  allocator.Quantity(it.Booked),
+		Reason:  it.Reason,
+		At:      allocator.Millis(it.CountedAt),
+		Repeat:  unknown,
 	}
 	res, err := r.propose(ctx, allocator.Anchor(cmd.SKU, r.inUse), cmd)
-	now := api.CountedSKU{SKU: it.SKU, Version: res.PublicVersion(), OnHand: int64(res.Stock.OnHand), Booked: int64(res.Stock.Booked), Short: int64(res.Stock.Short)}
+	now := api.CountedSKU{
+		SKU:     it.SKU,
+		Version: res.PublicVersion(),
+		OnHand:  int64(res.Stock.OnHand),
+		Booked:  int64(res.Stock.Booked),
+		Short:   int64(res.Stock.Short),
+	}
 	if refusal, ok := errors.AsType[*Refusal](err); ok && refusal.Code == allocator.CodePreconditionFailed {
 		err = ShippingUnknown(it.SKU)
 	}
 	return Counted{CountedSKU: now, Replayed: res.Replayed, Err: err, policyVersion: res.Version}
 }
 
-// shippingUnknown tells of which SKUs some shard has sold units, while no shard was told of any shipment.
+// findUnknownShipping reports for each item whether its SKU has sold units although no shipment of it was ever
+// reported to any shard.
 func (r *skus) shippingUnknown(ctx context.Context, items []CountItem) ([]bool, error) {
 	ctx, end, err := r.during(ctx, anyOther)
 	if err != nil {
@@ -147,8 +172,8 @@ func (r *skus) shippingUnknown(ctx context.Context, items []CountItem) ([]bool, 
 	return unknown, asUnavailable(err)
 }
 
-// Count brings in what was counted of one SKU. If units are missing it waits until all shards know that. The
-// refusals are those of Counts.
+// RecordCount records the inventory count of one SKU. If the count causes a shortfall, it waits until all shards
+// know about it. It can be rejected with the same codes as an item of RecordCounts.
 func (r *skus) Count(ctx context.Context, item CountItem) (Changed, error) {
 	sku := item.SKU
 	all, err := r.Counts(ctx, []CountItem{item})

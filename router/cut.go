@@ -13,15 +13,15 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// Limits of the pause before reports that don't fit together are read again:
-// messages in transit arrive within milliseconds.
+// These constants bound the backoff before an inexact cut is read again. A cut is the set of all shards' reports on
+// one SKU. It is inexact while a transfer is in transit, which takes only milliseconds.
 const (
 	minCutPause = time.Millisecond
 	maxCutPause = 20 * time.Millisecond
 )
 
-// exactCut asks all shards for a SKU until their reports fit together exactly,
-// as if read at the same time. The error is an *Unavailable that names a shard.
+// readExactCut reads a SKU from all active shards until their reports are consistent, as if they were read at the
+// same instant. On failure, it returns an *Unavailable that names a shard.
 func (r *core) exactCut(ctx context.Context, sku allocator.SKU, strong bool) (shardrpc.Gathered, error) {
 	for pause := minCutPause; ; pause = min(2*pause, maxCutPause) {
 		all, err := r.cut(ctx, sku, strong)
@@ -64,13 +64,15 @@ func availableOnce(cut allocator.Cut) allocator.Quantity {
 	return max(0, cut.Available()-countedTwice(cut))
 }
 
+// readCut reads a SKU once from all active shards. The reports may be inconsistent with each other.
 func (r *core) cut(ctx context.Context, sku allocator.SKU, strong bool) (shardrpc.Gathered, error) {
 	r.metrics.rounds.Inc()
 	all := r.dispatch.Buckets(ctx, sku, strong)
 	return all, r.complete(all)
 }
 
-// complete is the error when a shard has not answered.
+// requireAllShards returns an *Unavailable that names the first shard without a report, or nil if all shards have
+// responded.
 func (r *core) complete(all shardrpc.Gathered) error {
 	if len(all.Missing) == 0 {
 		return nil
@@ -82,6 +84,7 @@ func (r *core) complete(all shardrpc.Gathered) error {
 	return unavailable(all.Missing[0], reason, since)
 }
 
+// asUnavailable converts a *shardrpc.UnavailableError to an *Unavailable. It returns other errors unchanged.
 func asUnavailable(err error) error {
 	var u *shardrpc.UnavailableError
 	if errors.As(err, &u) {
@@ -90,7 +93,8 @@ func asUnavailable(err error) error {
 	return err
 }
 
-// InParallel does n things, at most so many at a time, and returns the first error in their order.
+// InParallel calls do for each index below n, with at most limit calls running concurrently. It returns the error
+// with the lowest index.
 func InParallel(most, n int, do func(i int) error) error {
 	errs, places := make([]error, n), make(chan struct{}, most)
 	var doing sync.WaitGroup
@@ -105,8 +109,8 @@ func InParallel(most, n int, do func(i int) error) error {
 	return cmp.Or(errs...)
 }
 
-// before is a time before a deadline: by margin, or by a quarter of the time
-// since began if that is less.
+// deadlineWithMargin returns deadline minus margin. The margin is capped at a quarter of the time between began and
+// deadline.
 func before(deadline, began time.Time, margin time.Duration) time.Time {
 	return deadline.Add(-min(margin, deadline.Sub(began)/4))
 }

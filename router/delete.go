@@ -10,9 +10,11 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// DeleteSKU ends a SKU that is paused, or whose sale is over, at all shards, and of which nobody holds anything.
-// ifMatch is the required version; 0: any. Refusals: CodeSKUNotFound, CodePreconditionFailed, CodeSKUOnSale,
-// CodeBelowReserved. The error is a *ComponentOf if another SKU consists of it.
+// DeleteSKU deletes a SKU. The SKU must be paused or past its sale window on all shards, and must have no reserved
+// units or pending shipments. ifMatch is the required version, or 0 for any version.
+//
+// It can be rejected with CodeSKUNotFound, CodePreconditionFailed, CodeSKUOnSale or CodeBelowReserved. It returns a
+// *ComponentInUse if the SKU is a component of a bundle.
 func (r *skus) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) error {
 	if err := r.upgraded(); err != nil {
 		return err
@@ -35,7 +37,8 @@ func (r *skus) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) error 
 	}
 }
 
-// endedEverywhere gives the public version of a SKU by which no shard sells it or holds anything.
+// prepareDelete checks on all shards that a SKU can be deleted, and returns its temporarily allocated units to
+// their sources. It returns the public version for which the check holds.
 func (r *skus) endedEverywhere(ctx context.Context, sku allocator.SKU, ifMatch uint64) (version uint64, err error) {
 	at, err := r.AtAnchor(ctx, string(sku))
 	if err != nil {
@@ -64,7 +67,8 @@ func (r *skus) endedEverywhere(ctx context.Context, sku allocator.SKU, ifMatch u
 	return version, err
 }
 
-// arrived is exactCut when nothing is on its way: units that come later may be those that are to go back, and would be lost.
+// awaitTransfers reads an exact cut in which no units are in transit. Units that arrived later might belong to an
+// allocation that must be returned, and would be lost.
 func (r *skus) arrived(ctx context.Context, sku allocator.SKU) (shardrpc.Gathered, error) {
 	for {
 		all, err := r.exactCut(ctx, sku, true)
@@ -77,7 +81,8 @@ func (r *skus) arrived(ctx context.Context, sku allocator.SKU) (shardrpc.Gathere
 	}
 }
 
-// deletable tells why a SKU can't be deleted now. The log time of a shard that nobody uses stands still.
+// checkDeletable returns a *Rejection if the SKU is on sale or has units that are reserved or awaiting shipment. It
+// uses the time of the read, because the log time of an idle shard does not advance.
 func (s *Stock) deletable() error {
 	now := allocator.Millis(s.AsOf.UnixMilli())
 	for i := range s.Cut {

@@ -7,11 +7,12 @@ import (
 	"stockade/allocator"
 )
 
-// differs notes in the refusal of a key that was used before which fields of the request the first one had otherwise, as
-// far as the reservation still tells. Who may not see all of its SKUs gets only their names.
+// explainKeyReuse adds to a CodeKeyReused rejection the fields in which the request differs from the first request
+// with the same key, as far as the reservation still shows them. A caller that may not access all SKUs of that
+// reservation gets only the field names, without the reservation.
 func (p *proposal) differs(err error) {
 	refusal, ok := errors.AsType[*Refusal](err)
-	command, _ := allocator.DecodeCommand(p.Command) // it was encoded here
+	command, _ := allocator.DecodeCommand(p.Command) // This router encoded the command, so it is valid.
 	if wait, ok := command.(*allocator.Wait); ok {
 		command = (*allocator.Reserve)(wait)
 	}
@@ -23,10 +24,10 @@ func (p *proposal) differs(err error) {
 	if slices.ContainsFunc(first.Lines, func(l allocator.Line) bool { return p.may != nil && p.may(string(l.SKU)) != nil }) {
 		refusal.Reservation = allocator.Reservation{}
 	}
-	if first.ID == (allocator.ReservationID{}) || first.Receipt() { // nobody knows any more what it was
+	if first.ID == (allocator.ReservationID{}) || first.Receipt() { // The details of the first request were purged.
 		return
 	}
-	if first.Revision != 0 { // its cart is another one by now, and the request may have that
+	if first.Revision != 0 { // The cart has changed since, so the request may have the changed cart.
 		refusal.Differs = []string{"/lines"}
 		if !p.cart {
 			refusal.Differs = []string{"/quantity"}
@@ -41,14 +42,14 @@ func (p *proposal) differs(err error) {
 	if asked.Reference != first.Reference {
 		refusal.Differs = append(refusal.Differs, "/reference")
 	}
-	// A request without a ttl_seconds had the SKU's: then it is what is left.
+	// A request without ttl_seconds uses the SKU's default. Its TTL is blamed only if nothing else differs.
 	if asked.TTL != 0 && asked.TTL != first.Expires-first.Created || certain && len(refusal.Differs) == 0 {
 		refusal.Differs = append(refusal.Differs, "/ttl_seconds")
 	}
 }
 
-// differentLines compares the lines of a request with those of the first one. It is not certain of quantities when some
-// of the units may have been given back since.
+// differingLineFields returns the fields in which the requested lines differ from those of the first reservation.
+// certain is false for a confirmed reservation, whose quantities may have changed through returns.
 func differentLines(asked []allocator.Line, first *allocator.Reservation, cart bool) (fields []string, certain bool) {
 	certain = first.Status != allocator.StatusConfirmed
 	sameSKUs := slices.EqualFunc(asked, first.Lines, func(a, b allocator.Line) bool { return a.SKU == b.SKU })

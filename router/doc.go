@@ -1,20 +1,29 @@
-// Package router sends requests to the shard that decides them, and returns the
-// shard's decision.
+// Package router sends each request to the shard that is responsible for it, and returns the shard's result.
 //
-// A Router has no state that can be lost. Every node has one, and it can run
-// without a node. All routers derive the same shard and key from a request with
-// the cluster's secret, so a retry through any of them gets the first answer.
+// A Router has no persistent state. Every node has one, and a router can also run without a node. All routers
+// derive the same shard and key from a request and the cluster's secret, so a retry through any router gets the
+// result of the first attempt.
 //
-// Its operations are those on reservations (reserve.go, actions.go, batch.go), on
-// what there is of a SKU (availability.go, stock.go, list.go), on SKUs (skus.go)
-// and on the cluster (cluster.go, members.go). All share the places of admission.go, and what changes
-// something becomes a proposal (proposal.go).
+// The operations fall into these groups:
+//   - Reservations: reserve.go, actions.go, batch.go, waitlist.go and search.go. The cart_*.go files handle carts
+//     with bundles, any_of or at_least.
+//   - Reads of stock: availability.go, stock.go and list.go.
+//   - Changes of SKUs: skus.go, count.go, move.go and delete.go.
+//   - The cluster: cluster.go, members.go and cluster_settings.go.
 //
-// It takes the documents of package api as they are: what each field may hold was
-// checked before, and is checked again by the shard. It returns what the state
-// machine knows in the types of package allocator, and its own findings as documents.
+// All operations pass the admission control in admission.go. Every write to a shard becomes a proposal
+// (proposal.go).
 //
-// There are five types of errors, to be distinguished with errors.As: *Invalid and
-// UnknownID (fix the request), *Refusal (the shard's decision), *Unavailable (nothing
-// was done) and *UnknownOutcome (retry with the same key). Any other error is a bug.
+// The router takes the request documents of package api without validating each field. The HTTP layer has done
+// that, and the shard does it again. The router returns the ledger's data in the types of package allocator, and
+// the results that it computes itself as api documents.
+//
+// Callers distinguish the errors with errors.As:
+//   - *Invalid and UnknownID mean that the client must correct the request.
+//   - *Rejection is a business decision against the request. ShippingUnknown and *ComponentInUse are similar
+//     decisions that the router makes.
+//   - *Unavailable means that nothing was applied.
+//   - *UnknownOutcome means that the client must retry with the same idempotency key.
+//
+// Any other error is a bug, unless the method documents it.
 package router

@@ -13,26 +13,31 @@ import (
 )
 
 const (
-	// effectLook limits one read of the shards' versions, so that a shard that
-	// does not answer does not hide the others. It is for all who wait at that moment: a read for each
-	// of a thousand changes would leave a leader no time for its followers.
+	// policyReadTimeout limits one read of the shards' policy versions, so that an unresponsive shard does not hide
+	// the others. All changes that wait at the same time share the read. A separate read for each of a thousand
+	// changes would leave a leader no time for its followers.
 	effectLook = 200 * time.Millisecond
 
-	// effectMargin is the part of the request's time, at most a quarter, that is
-	// kept for naming the shards that did not answer.
+	// policyWaitMargin is how long before its deadline a request stops waiting for shards to apply a policy. It
+	// leaves time to respond with the list of pending shards.
 	effectMargin = 500 * time.Millisecond
 )
 
-// awaits reports whether anything is under way to a shard.
+// hasMessagesInTransit reports whether another shard has sent messages that the given shard has not received. It
+// also returns true if a report lacks the counters to tell.
 func awaits(cut allocator.Cut, to *allocator.BucketReport) bool {
 	return slices.ContainsFunc(cut, func(from allocator.BucketReport) bool {
 		sent, received := from.Vector.Sent, to.Vector.Received
-		return from.Shard != to.Shard && (int(to.Shard) >= len(sent) || int(from.Shard) >= len(received) || sent[to.Shard] > received[from.Shard])
+		if from.Shard == to.Shard {
+			return false
+		}
+		return int(to.Shard) >= len(sent) || int(from.Shard) >= len(received) || sent[to.Shard] > received[from.Shard]
 	})
 }
 
-// takeEffect waits until all shards use a version of a SKU's policy, or until ctx is about to end. The change is
-// stored at the anchor, and reaches the pending shards as soon as they are reachable.
+// awaitPolicyVersion waits until all shards use the given version of a SKU's policy, or until ctx is about to end.
+// The result lists the shards that are still pending. The anchor shard has stored the change, and delivers it as
+// soon as those shards are reachable.
 func (r *skus) takeEffect(ctx context.Context, sku allocator.SKU, version uint64) (e api.Effect) {
 	now := time.Now()
 	deadline, ok := ctx.Deadline()
@@ -44,7 +49,7 @@ func (r *skus) takeEffect(ctx context.Context, sku allocator.SKU, version uint64
 	defer cancel()
 	for pause := minCutPause; ; pause = min(2*pause, maxCutPause) {
 		all, ok := r.versions.read(ctx, sku)
-		if !ok && e.PendingShards == nil { // there was less time than a look may take
+		if !ok && e.PendingShards == nil { // The time ran out before the first shared read completed.
 			all, ok = r.lookAlone(whole, sku, before(deadline, time.Now(), effectMargin)), true
 		}
 		if ok {
@@ -59,14 +64,16 @@ func (r *skus) takeEffect(ctx context.Context, sku allocator.SKU, version uint64
 	}
 }
 
-// behind lists the shards that did not confirm a version or a later one, or don't count yet what buyers had before.
-// Versions never decrease, so no barrier is needed.
+// shardsBehindVersion returns the shards that have not confirmed the given policy version or a later one. It
+// includes shards that are still counting earlier purchases for a per-buyer limit. Versions never decrease, so the
+// read needs no barrier.
 //
-// A shard without a bucket can't sell, but counts as behind: a transfer from
-// before the change may still arrive, and open the bucket with its older policy.
-// This does not last long, because the anchor sends every version to every
-// shard. Only the first version is not sent, but there is no older one. A shard
-// that sells since a split was sent none of those before it, and awaits nothing.
+// A shard without a bucket cannot sell, but it counts as behind while messages to it are in transit. A transfer
+// from before the change could still arrive and create the bucket with the older policy. This state is brief,
+// because the anchor shard sends every version to every shard. There are two exceptions:
+//   - Version 1 is not sent, but it has no older version.
+//   - A shard that a split activated was not sent the versions from before the split, and has no messages in
+//     transit.
 func behind(g *shardrpc.Gathered, version uint64) (behind []int) {
 	for i := range g.Cut {
 		b := &g.Cut[i]
@@ -81,14 +88,14 @@ func behind(g *shardrpc.Gathered, version uint64) (behind []int) {
 	return behind
 }
 
-// lookAlone reads one SKU until a deadline.
+// readCutUntil reads one SKU from all active shards without batching, and gives up at the given time.
 func (r *core) lookAlone(ctx context.Context, sku allocator.SKU, until time.Time) shardrpc.Gathered {
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	return r.dispatch.Buckets(ctx, sku, false)
 }
 
-// lookBriefly is look for what shards answer at once.
+// readPolicyVersions is readCuts with a short timeout. Shards that do not respond in time are listed as missing.
 func (r *core) lookBriefly(ctx context.Context, skus []allocator.SKU) []shardrpc.Gathered {
 	ctx, cancel := context.WithTimeout(ctx, effectLook)
 	defer cancel()

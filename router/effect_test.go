@@ -14,7 +14,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// shardsBut lists the shards of a cluster except one.
+// shardsExcept returns the numbers of all shards except one.
 func shardsBut(shards int, not allocator.ShardID) (rest []int) {
 	for s := range shards {
 		if s != int(not) {
@@ -24,8 +24,8 @@ func shardsBut(shards int, not allocator.ShardID) (rest []int) {
 	return rest
 }
 
-// TestPauseSaysWhenItHolds: the answer to a change of policy or sale comes when
-// every shard uses it, even those that never had the SKU.
+// TestPauseReportsEffectiveTime checks that a pause or a policy change returns once every shard uses it, including
+// shards that never had the SKU.
 func TestPauseSaysWhenItHolds(t *testing.T) {
 	c := newFakeCluster(t, 8)
 	r := c.router(t)
@@ -35,31 +35,31 @@ func TestPauseSaysWhenItHolds(t *testing.T) {
 		before := time.Now()
 		got, err := r.SetPaused(ctx, "a", paused)
 		if err != nil || got.EffectiveAt < api.TimeOf(before) || len(got.PendingShards) != 0 {
-			t.Errorf("paused %v: %+v (%v)", paused, got, err)
+			t.Errorf("SetPaused(%v) returned %+v, %v, want an effective time and no pending shards", paused, got, err)
 		}
 		for shard, s := range c.States {
 			if b := s.Bucket("a"); !b.Known || b.Policy.Paused != paused {
-				t.Errorf("paused %v: shard %d is not told", paused, shard)
+				t.Errorf("SetPaused(%v) returned before it reached shard %d", paused, shard)
 			}
 		}
 	}
 	got, err := r.PutSKU(ctx, &PutSKURequest{SKU: "a"})
 	if err != nil || got.EffectiveAt == 0 || got.Version != 4 {
-		t.Errorf("a new policy: %+v (%v)", got, err)
+		t.Errorf("replacing the policy returned %+v, %v, want version 4 with an effective time", got, err)
 	}
-	// A first version need not be confirmed: there is none before it.
+	// Version 1 needs no confirmation, because there is no older version.
 	put(t, r, "fresh", 10)
 	reads := c.Reads
 	if got, err := r.SetPaused(ctx, "fresh", false); err != nil || got.Version != 1 || got.EffectiveAt == 0 {
-		t.Errorf("was never paused: %+v (%v)", got, err)
+		t.Errorf("resuming a SKU that was never paused returned %+v, %v, want version 1 with an effective time", got, err)
 	}
 	if c.Reads == reads {
-		t.Error("no shard was asked")
+		t.Error("SetPaused read no shard, want at least one read")
 	}
 }
 
-// TestPauseWaitsForItsMessages: a pause takes effect as soon as its messages
-// have arrived, not before.
+// TestPauseWaitsForItsMessages checks that a pause takes effect as soon as its messages have arrived, and not
+// before.
 func TestPauseWaitsForItsMessages(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
@@ -72,20 +72,21 @@ func TestPauseWaitsForItsMessages(t *testing.T) {
 			got, _ := r.SetPaused(t.Context(), "a", true)
 			done <- got
 		}()
-		<-time.After(300 * time.Millisecond) // virtual
+		<-time.After(300 * time.Millisecond)
 		if len(done) != 0 {
-			t.Fatal("answered before anybody was told")
+			t.Fatal("SetPaused returned before its messages were delivered")
 		}
 		c.Mu.Lock()
 		c.Deliver()
 		c.Mu.Unlock()
 		if got := <-done; got.EffectiveAt.Time().Sub(began) < 300*time.Millisecond || got.EffectiveAt.Time().Sub(began) > 350*time.Millisecond {
-			t.Errorf("in effect after %v", got.EffectiveAt.Time().Sub(began))
+			t.Errorf("the pause took effect after %v, want 300ms to 350ms", got.EffectiveAt.Time().Sub(began))
 		}
 	})
 }
 
-// TestManyChangesLookTogether: who changes hundreds of SKUs at once has the shards asked for all of them, not for each.
+// TestConcurrentChangesShareReads checks that hundreds of concurrent changes read the shards' policy versions in
+// batches.
 func TestManyChangesLookTogether(t *testing.T) {
 	const changes = 500
 	simtime.Test(t, func(t *testing.T) {
@@ -97,38 +98,38 @@ func TestManyChangesLookTogether(t *testing.T) {
 		c.Undelivered = true
 		before, ask := c.Reads, r.versions.ask
 		r.versions.ask = func(ctx context.Context, skus []allocator.SKU) []shardrpc.Gathered {
-			<-time.After(2 * time.Millisecond) // as over a network
+			<-time.After(2 * time.Millisecond) // Simulate network latency.
 			return ask(ctx, skus)
 		}
 		var changing sync.WaitGroup
 		for i := range changes {
 			changing.Go(func() {
 				if got, err := r.SetPaused(t.Context(), fmt.Sprint(i), true); err != nil || got.EffectiveAt == 0 {
-					t.Errorf("%d: %+v (%v)", i, got, err)
+					t.Errorf("pausing SKU %d returned %+v, %v, want an effective time", i, got, err)
 				}
 			})
 		}
-		<-time.After(100 * time.Millisecond) // virtual
+		<-time.After(100 * time.Millisecond)
 		c.Mu.Lock()
 		c.Undelivered = false
 		c.Deliver()
 		c.Mu.Unlock()
 		changing.Wait()
 		if reads := c.Reads - before; reads > changes {
-			t.Errorf("nodes were asked %d times", reads)
+			t.Errorf("the nodes served %d reads, want at most %d", reads, changes)
 		}
 	})
 }
 
-// TestPauseNamesWhoIsNotTold: shards that can't be asked, and shards without the
-// message, are named before the request's deadline.
+// TestPauseListsPendingShards checks that the result lists unreachable shards and shards that have not received the
+// change, before the request's deadline.
 func TestPauseNamesWhoIsNotTold(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 6)
 		r := c.router(t)
 		put(t, r, "a", 10)
 		anchor := allocator.Anchor("a", 6)
-		c.SetDown(c.Leader(anchor+1), true) // leads two of the six
+		c.SetDown(c.Leader(anchor+1), true) // That node leads two of the six shards.
 		down := []int{int(anchor+1) % 6, int(anchor+4) % 6}
 		slices.Sort(down)
 		for _, timeout := range []time.Duration{0, 800 * time.Millisecond} {
@@ -143,21 +144,20 @@ func TestPauseNamesWhoIsNotTold(t *testing.T) {
 			got, err := r.SetPaused(ctx, "a", true)
 			took := time.Since(began)
 			if err != nil || got.EffectiveAt != 0 || !slices.Equal(got.PendingShards, down) || took >= limit {
-				t.Errorf("down: %+v (%v) after %v, want %v pending", got.Effect, err, took, down)
+				t.Errorf("with a node down, got %+v (error %v) after %v, want the shards %v pending before the deadline", got.Effect, err, took, down)
 			}
 		}
 		c.SetDown(c.Leader(anchor+1), false)
 		c.Undelivered = true
 		got, err := r.SetPaused(t.Context(), "a", false)
 		if want := shardsBut(6, anchor); err != nil || !slices.Equal(got.PendingShards, want) {
-			t.Errorf("not delivered: %+v (%v), want %v pending", got.Effect, err, want)
+			t.Errorf("with undelivered messages, got %+v (error %v), want the shards %v pending", got.Effect, err, want)
 		}
 	})
 }
 
-// TestOldPolicyOnItsWay: a transfer sent before a pause can open a bucket that
-// is not paused, at a shard that the pause has not reached. So a shard without a
-// bucket does not count as paused.
+// TestOldPolicyInTransit checks that a shard without a bucket does not count as paused. A transfer from before the
+// pause can create an unpaused bucket on a shard that the pause has not reached.
 func TestOldPolicyOnItsWay(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 3)
@@ -171,7 +171,7 @@ func TestOldPolicyOnItsWay(t *testing.T) {
 		c.Carry(anchor, giver)
 		out = allocator.TransferOut{SKU: "a", To: taker, Quantity: 3}
 		c.Must(giver, out.AppendTo(nil))
-		messages, first := c.States[giver].Outbox(taker, 0, allocator.MaxMessages) // with the current policy
+		messages, first := c.States[giver].Outbox(taker, 0, allocator.MaxMessages) // They carry the unpaused policy.
 		c.Undelivered = true
 		c.Mu.Unlock()
 
@@ -180,13 +180,13 @@ func TestOldPolicyOnItsWay(t *testing.T) {
 			got, _ := r.SetPaused(t.Context(), "a", true)
 			done <- got
 		}()
-		<-time.After(100 * time.Millisecond) // virtual
+		<-time.After(100 * time.Millisecond)
 		c.Mu.Lock()
 		c.Carry(anchor, giver)
 		c.Mu.Unlock()
 		<-time.After(100 * time.Millisecond)
 		if len(done) != 0 {
-			t.Fatal("a shard that may be opened with the old policy counts as paused")
+			t.Fatal("SetPaused returned while a transfer with the old policy was in transit")
 		}
 		c.Mu.Lock()
 		in := allocator.TransferIn{From: giver, First: first, Messages: messages}
@@ -194,18 +194,18 @@ func TestOldPolicyOnItsWay(t *testing.T) {
 		opened := c.States[taker].Bucket("a")
 		c.Mu.Unlock()
 		if !opened.Known || opened.Policy.Paused || opened.Available != 3 {
-			t.Fatalf("this is not the case that was meant: %+v", opened)
+			t.Fatalf("test setup: the transfer created the bucket %+v, want 3 unpaused units", opened)
 		}
 		<-time.After(100 * time.Millisecond)
 		if len(done) != 0 {
-			t.Fatal("a shard sells, and counts as paused")
+			t.Fatal("SetPaused returned while a shard was still selling")
 		}
 		c.Mu.Lock()
 		c.Carry(anchor, taker)
 		paused := c.States[taker].Bucket("a").Policy.Paused
 		c.Mu.Unlock()
 		if got := <-done; got.EffectiveAt == 0 || !paused {
-			t.Errorf("%+v, the last shard paused: %v", got, paused)
+			t.Errorf("SetPaused returned %+v and the last shard has paused = %v, want an effective time and true", got, paused)
 		}
 	})
 }

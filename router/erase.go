@@ -7,13 +7,13 @@ import (
 	"stockade/allocator"
 )
 
-// EraseBuyer has all shards forget who a buyer is, and tells how many reservations and receipts they had of him. It is
-// idempotent. Refusal: CodeBuyerHolds.
+// EraseBuyer removes a buyer's ID from all shards, and returns the number of reservations and receipts that had it.
+// It is idempotent. It is rejected with CodeBuyerHolds if the buyer has an open reservation.
 func (r *stock) EraseBuyer(ctx context.Context, buyerID string) (erased int64, err error) {
 	if err := r.upgraded(); err != nil {
 		return 0, err
 	}
-	// Nothing shall be erased at some shards while he holds something at another.
+	// Check all shards first, so that no shard erases the buyer while another has an open reservation.
 	held, _, err := r.OpenReservations(ctx, OpenQuery{BuyerID: buyerID, Limit: 1})
 	if err == nil && len(held) > 0 {
 		err = &Refusal{Code: allocator.CodeBuyerHolds}
@@ -23,7 +23,8 @@ func (r *stock) EraseBuyer(ctx context.Context, buyerID string) (erased int64, e
 	}
 	var sum atomic.Int64
 	err = InParallel(r.shards, r.selling(), func(shard int) error {
-		for c := (allocator.EraseBuyer{Buyer: r.hash.buyer(buyerID), BuyerID: buyerID}); c.Part == 0 || c.Part < c.Parts; c.Part++ {
+		c := allocator.EraseBuyer{Buyer: r.hash.buyer(buyerID), BuyerID: buyerID}
+		for ; c.Part == 0 || c.Part < c.Parts; c.Part++ {
 			res, err := r.propose(ctx, allocator.ShardID(shard), &c)
 			if err != nil {
 				return err

@@ -9,45 +9,45 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// Refusal is a shard's decision against a request. Nothing was changed.
+// Rejection is a business decision against a request, such as insufficient stock. Nothing was changed.
 type Refusal struct {
-	Code allocator.Code // never CodeOK, never an internal code
+	Code allocator.Code // It is never CodeOK or an internal code.
 
-	// SKU, Requested, Available and Limit explain it where they apply.
+	// SKU, Requested, Available and Limit give details for the codes to which they apply.
 	SKU       allocator.SKU
 	Requested allocator.Quantity
 	Available allocator.Quantity
 	Limit     allocator.Quantity
 
-	// Shortages are all that a cart lacks.
+	// Shortages lists every SKU of a cart that has too few units.
 	Shortages []allocator.Shortage
 
-	// AnyOf are the SKUs of a line of which one would have been enough. None could be had.
+	// AnyOf lists the alternative SKUs of a line that none of them could fill.
 	AnyOf []string
-	Split bool // nor were all of them together
+	Split bool // The line allowed a split, and the SKUs together had too few units.
 
-	// Differs are the fields of the body that the first request with the key had otherwise, as far as is known.
+	// DifferingFields lists the known fields in which the request differs from the first one with the same key.
 	Differs []string
 
 	// Reservation is set if the refusal concerns an existing one.
 	Reservation allocator.Reservation
 }
 
-// Error names the code. What people are told is in router/httpapi/problems, as for all errors of this package.
+// Error names the code. Package router/httpapi/problems has the texts that users see for this package's errors.
 func (e *Refusal) Error() string { return "rejected: " + e.Code.String() }
 
-// Unavailable means that nothing was done, because a shard could not be used or
-// a queue was full. A retry may succeed.
+// Unavailable means that nothing was applied, because a shard was unreachable or a queue was full. A retry may
+// succeed.
 type Unavailable struct {
 	Reason shardrpc.Reason
 	Shard  allocator.ShardID
-	Since  time.Time // start of the shard's outage; zero if unknown
-	// Local: this router refused the request without asking a shard.
+	Since  time.Time // The start of the shard's outage, or zero if it is unknown.
+	// Local is true if this router rejected the request without contacting a shard.
 	Local bool
-	// Waiting, with Local: too many requests are waiting for units. Requests
-	// that don't wait are not affected.
+	// Waiting is true, together with Local, if too many requests are waiting for units. Requests that do not wait
+	// are not affected.
 	Waiting bool
-	// Silent are the nodes that don't answer, if they are the reason.
+	// UnreachableNodes lists the nodes that do not respond, if they are the cause.
 	Silent []string
 }
 
@@ -56,8 +56,8 @@ func (e *Unavailable) Error() string {
 	return fmt.Sprintf("not applied: shard %d: %s", e.Shard, e.Reason)
 }
 
-// UnknownOutcome means that the request may have been done. A retry with the
-// same key returns the outcome.
+// UnknownOutcome means that the request may have been applied. A retry with the same idempotency key returns the
+// outcome.
 type UnknownOutcome struct {
 	Shard  allocator.ShardID
 	Reason shardrpc.Reason
@@ -68,55 +68,56 @@ func (e *UnknownOutcome) Error() string {
 	return fmt.Sprintf("outcome unknown: shard %d: %s", e.Shard, e.Reason)
 }
 
-// Invalid says what is wrong with a request. Nothing was done, and a retry is useless.
+// Invalid lists the validation errors of a request. Nothing was applied, and a retry fails in the same way.
 type Invalid struct{ Errors []api.FieldError }
 
-// Error says how much is wrong.
+// Error gives the number of validation errors.
 func (e *Invalid) Error() string { return fmt.Sprintf("invalid request: %d errors", len(e.Errors)) }
 
 func invalid(e api.FieldError) error { return &Invalid{[]api.FieldError{e}} }
 
-// ShippingUnknown is a SKU of which units were sold, and nobody has told whether they were shipped. So nobody
-// knows whether they were counted.
+// ShippingUnknown is the error for an inventory count of a SKU that has sales but no reported shipment. Stockade
+// cannot tell whether the count includes the sold units. The value is the SKU.
 type ShippingUnknown string
 
-// Error says so.
+// Error names the SKU.
 func (e ShippingUnknown) Error() string {
 	return fmt.Sprintf("SKU %s has confirmed sales, but no shipment was ever reported", string(e))
 }
 
-// ComponentOf is a SKU that can't be deleted, because another one consists of it.
+// ComponentInUse is the error for deleting a SKU that is a component of a bundle.
 type ComponentOf struct{ SKU, Whole allocator.SKU }
 
-// Error names both.
+// Error names the component and the bundle.
 func (e *ComponentOf) Error() string {
 	return fmt.Sprintf("SKU %s is a component of SKU %s", e.SKU, e.Whole)
 }
 
-// UnknownID is an ID that can't be read, so that no reservation of this cluster has it.
+// UnknownID is the error for a reservation ID that cannot be parsed, and therefore does not belong to this cluster.
 type UnknownID string
 
-// Error says so.
+// Error quotes the ID.
 func (e UnknownID) Error() string { return fmt.Sprintf("no reservation has the ID %q", string(e)) }
 
 func unavailable(shard allocator.ShardID, reason shardrpc.Reason, since time.Time) *Unavailable {
 	return &Unavailable{Shard: shard, Reason: reason, Since: since}
 }
 
-// publicCode replaces internal codes that may occur, and returns an error for
-// others.
+// publicCode maps a result code to the code that clients see. It returns an error for internal codes that must
+// never reach a router.
 func publicCode(c allocator.Code) (allocator.Code, error) {
 	switch c {
 	case allocator.CodeSKUUnknown:
 		return allocator.CodeSKUNotFound, nil
-	case allocator.CodeMoved, allocator.CodeTransferGap, allocator.CodeOutboxFull: // a full outbox is unavailable, see decided
+	// decodeResponse handles CodeOutboxFull first.
+	case allocator.CodeMoved, allocator.CodeTransferGap, allocator.CodeOutboxFull:
 		return c, fmt.Errorf("shard returned internal code %s", c)
 	default:
 		return c, nil
 	}
 }
 
-// decided converts a response into a result or an error.
+// decodeResponse converts a shard's response into a result and one of this package's errors.
 func decided(r shardrpc.Response) (allocator.Result, error) {
 	var res allocator.Result
 	switch r.Outcome {
@@ -133,8 +134,7 @@ func decided(r shardrpc.Response) (allocator.Result, error) {
 		return res, nil
 	}
 	if res.Code == allocator.CodeOutboxFull {
-		// A shard has not accepted its messages for a long time. Nothing was
-		// done.
+		// Another shard has not accepted this shard's messages for a long time. Nothing was applied.
 		return res, unavailable(r.Shard, shardrpc.ReasonOverloaded, time.Time{})
 	}
 	code, err := publicCode(res.Code)

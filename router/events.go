@@ -19,24 +19,25 @@ import (
 )
 
 const (
-	// eventsEvery is how often a reader looks for new events. So a sale wakes it and its connection
-	// twenty times a second, not for each event.
+	// eventPollInterval is how often a reader polls for new events. During a sale, a reader and its connection
+	// therefore wake up twenty times per second instead of once per event.
 	eventsEvery = 50 * time.Millisecond
-	// maxEventReaders bounds their memory, some hundred kilobytes each.
+	// maxEventReaders bounds the memory of the readers, each of which needs a few hundred kilobytes.
 	maxEventReaders = 256
-	// FromPresent is the cursor before everything: first comes what there is, then what changes.
+	// SnapshotCursor is the cursor that starts a stream with a snapshot of the current state, followed by all
+	// changes.
 	FromPresent = "0"
 )
 
-// eventFeed is the stream of events of all shards. Readers that are at the same place share what was
-// read and how it is written.
+// eventFeed serves the event stream of all shards. Readers at the same position share one read from the shard and
+// one encoding of the events.
 type eventFeed struct {
 	*core
 	readers atomic.Int64
 
 	mu     sync.Mutex
 	pages  map[pageKey]*EventPage
-	recent []pageKey // the newest pages, the oldest first
+	recent []pageKey // The keys of the cached pages, the oldest first.
 }
 
 type pageKey struct {
@@ -44,21 +45,22 @@ type pageKey struct {
 	from  events.Position
 }
 
-// EventPage has some events of a shard that follow each other.
+// EventPage contains consecutive events of one shard.
 type EventPage struct {
 	pageKey
 	Events []events.Event
-	next   events.Position // behind them
-	size   int             // of their encoding
-	readAt time.Time       // when the read began; the page may lack any event after that
+	next   events.Position // The position after the last event.
+	size   int             // The size of the events in bytes, as the shard sent them.
+	readAt time.Time       // When the read began. The page may lack later events.
 	err    error
-	ready  chan struct{} // closed when the other fields are set
+	ready  chan struct{} // It is closed once the other fields are set.
 
 	encoded sync.Once
 	texts   [][]byte
 }
 
-// Texts are the events as encode writes them, which happens once for all readers.
+// Encoded returns the result of encode for each event. Only the first call encodes, and all readers share the
+// result.
 func (p *EventPage) Texts(encode func(shard allocator.ShardID, e *events.Event) []byte) [][]byte {
 	p.encoded.Do(func() {
 		for i := range p.Events {
@@ -68,7 +70,7 @@ func (p *EventPage) Texts(encode func(shard allocator.ShardID, e *events.Event) 
 	return p.texts
 }
 
-// read decodes entries.
+// appendEntries decodes entries of a shard's event log and appends their events to the page.
 func (p *EventPage) read(entries []byte) error {
 	p.size += len(entries)
 	for e, err := range events.Read(entries, p.from) {
@@ -80,24 +82,25 @@ func (p *EventPage) read(entries []byte) error {
 	return nil
 }
 
-// EventCursor is where a reader is in all shards.
+// EventCursor holds a reader's position in the event stream of each shard.
 type EventCursor struct {
-	Cluster uint32 // a mark of the cluster: positions of another one mean nothing here
+	// A checksum of the cluster ID, to detect a cursor from another cluster.
+	Cluster uint32
 	at      []events.Position
 }
 
-// Pass moves the cursor behind an event of a page. What tells of the present has no position: a reader
-// that was cut off there gets all of it again.
+// Advance moves the cursor past an event of a page. Events of the initial snapshot have no position, so a reader
+// that disconnects during a shard's snapshot receives that snapshot again.
 func (c *EventCursor) Pass(p *EventPage, e *events.Event) {
 	if p.from != (events.Position{}) {
 		c.at[p.shard] = events.Position{Index: e.At.Index, Number: e.At.Number + 1}
 	}
 }
 
-// Follows reports whether the reader has got all that there was.
+// IsPastSnapshot reports whether the reader has received the initial snapshot of every shard, or needs none.
 func (c *EventCursor) Follows() bool { return !slices.Contains(c.at, events.Position{}) }
 
-// AppendText appends the cursor as Router.Events takes it. It never fails.
+// AppendText appends the cursor in the form that Router.Events accepts. It never fails.
 func (c *EventCursor) AppendText(b []byte) ([]byte, error) {
 	var room [512]byte
 	raw := binary.LittleEndian.AppendUint32(append(room[:0], eventCursorVersion), c.Cluster)
@@ -109,7 +112,7 @@ func (c *EventCursor) AppendText(b []byte) ([]byte, error) {
 
 const eventCursorVersion = 1
 
-// parseCursor reads a cursor. One of another cluster fails with events.ErrGone.
+// parseCursor decodes a cursor. It returns events.ErrGone for a cursor from another cluster.
 func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
 	c := &EventCursor{Cluster: crc32.ChecksumIEEE([]byte(f.members.Cluster().ID)), at: make([]events.Position, f.shards)}
 	switch text {
@@ -144,12 +147,14 @@ func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
 	return c, nil
 }
 
-// Events reads the events of all shards until ctx ends, those of each shard in their order: from now on,
-// or from the cursor after. It calls show with new pages, and without any when there is nothing new,
-// some times a second. show passes the cursor behind each event, and ends the reading with an error.
+// Events streams the events of all shards until ctx ends, in order within each shard. It starts at the cursor
+// after, or at the current position if after is empty.
 //
-// It fails with events.ErrGone when events after the cursor are not kept any more. A shard that can't be
-// used has no events meanwhile.
+// It calls deliver several times per second, with no pages if there are no new events. deliver must advance the
+// cursor past each event, and can end the stream by returning an error.
+//
+// Events returns events.ErrGone if the events after the cursor are no longer retained. An unavailable shard
+// contributes no events until it recovers.
 func (f *eventFeed) Events(ctx context.Context, after string, show func(*EventCursor, []*EventPage) error) error {
 	cursor, err := f.parseCursor(after)
 	if err != nil {
@@ -179,7 +184,7 @@ func (f *eventFeed) Events(ctx context.Context, after string, show func(*EventCu
 	}
 }
 
-// eventReader is one call of Events.
+// eventReader holds the state of one call to Events.
 type eventReader struct {
 	*eventFeed
 	ctx    context.Context
@@ -187,7 +192,7 @@ type eventReader struct {
 	show   func(*EventCursor, []*EventPage) error
 }
 
-// start finds out what "now" is in every shard.
+// resolveStartPositions replaces each events.Now in the cursor with the shard's current position.
 func (r *eventReader) start() error {
 	ctx, cancel := context.WithTimeout(r.ctx, shardrpc.DefaultTimeout)
 	defer cancel()
@@ -204,8 +209,8 @@ func (r *eventReader) start() error {
 	return nil
 }
 
-// follow shows what is new, and returns the time at which to look again. The interval counts from the oldest read,
-// so that a page that another reader read earlier does not delay the events after it.
+// deliverNewEvents delivers one page of new events per shard, and returns when to poll again. The interval counts
+// from the oldest read, so that a page that another reader read earlier does not delay the events after it.
 func (r *eventReader) follow() (due time.Time, err error) {
 	oldestRead := time.Now()
 	behind := false
@@ -243,8 +248,8 @@ func (r *eventReader) follow() (due time.Time, err error) {
 	return oldestRead.Add(eventsEvery), nil
 }
 
-// present shows everything that there is in a shard, and meanwhile what is new in those where that was
-// done.
+// deliverSnapshot delivers the current state of a shard as events. Meanwhile, it keeps delivering new events from
+// the shards whose snapshots are complete.
 func (r *eventReader) present(shard allocator.ShardID) error {
 	var refused error
 	last := time.Now()
@@ -263,10 +268,11 @@ func (r *eventReader) present(shard allocator.ShardID) error {
 	if err == nil {
 		r.cursor.at[shard] = next
 	}
-	return refused // other errors: the shard can't be used now
+	// Any other error means that the shard is unavailable. The caller tries again.
+	return refused
 }
 
-// page reads what follows a position, or takes what another reader has read.
+// readPage returns the events that follow a position, from the cache if another reader has requested them.
 func (f *eventFeed) page(ctx context.Context, key pageKey) *EventPage {
 	f.mu.Lock()
 	p, ok := f.pages[key]
@@ -285,7 +291,7 @@ func (f *eventFeed) page(ctx context.Context, key pageKey) *EventPage {
 	}
 	p.next, p.err = f.dispatch.Events(ctx, shardrpc.EventsRequest{Shard: key.shard, From: key.from}, p.read)
 	close(p.ready)
-	if p.err != nil || p.next == key.from { // the next reader may get more
+	if p.err != nil || p.next == key.from { // Do not cache a failed or empty read.
 		f.mu.Lock()
 		if f.pages[key] == p {
 			delete(f.pages, key)
@@ -296,10 +302,10 @@ func (f *eventFeed) page(ctx context.Context, key pageKey) *EventPage {
 	return p
 }
 
-// pagesPerShard is enough for readers that look at different moments.
+// cachedPagesPerShard is large enough for readers that poll at different moments.
 const pagesPerShard = 2
 
-// keep adds a page, and forgets the oldest. The caller holds mu.
+// cachePage adds a page to the cache, and evicts the oldest page if the cache is full. The caller must hold mu.
 func (f *eventFeed) keep(p *EventPage) {
 	if f.pages == nil {
 		f.pages = make(map[pageKey]*EventPage)

@@ -14,7 +14,7 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// fakeCluster makes routers before a fakeshards.Cluster.
+// fakeCluster is a fakeshards.Cluster for which tests can create routers.
 type fakeCluster struct{ *fakeshards.Cluster }
 
 func newFakeCluster(t *testing.T, shards int) *fakeCluster {
@@ -23,7 +23,7 @@ func newFakeCluster(t *testing.T, shards int) *fakeCluster {
 
 var testSecret = [16]byte{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
 
-// router makes a router with the cluster's secret.
+// router returns a new router that uses testSecret, after applying the given changes to it.
 func (c *fakeCluster) router(t *testing.T, change ...func(*Router)) *Router {
 	return c.withSecret(t, testSecret, change...)
 }
@@ -39,7 +39,7 @@ func (c *fakeCluster) withSecret(t *testing.T, secret [16]byte, change ...func(*
 	return r
 }
 
-// fakeMembers lose the results of the first changes.
+// fakeMembers implements Members. Its first changes can time out, as if their results were lost.
 type fakeMembers struct {
 	cluster clusterconfig.Cluster
 	asked   int
@@ -51,7 +51,8 @@ func (f *fakeMembers) Cluster() *clusterconfig.Cluster { return &f.cluster }
 
 func (f *fakeMembers) Change(context.Context, clusterconfig.Change) (*clusterconfig.Cluster, error) {
 	f.asked++
-	if f.lose--; f.lose >= 0 {
+	f.lose--
+	if f.lose >= 0 {
 		return nil, context.DeadlineExceeded
 	}
 	return nil, f.refused
@@ -69,7 +70,7 @@ func put(t *testing.T, r *Router, sku string, units int64, change ...func(*api.P
 	}
 }
 
-// one is a request for units of one SKU, and cart for some lines.
+// singleRequest returns a reserve request for units of one SKU.
 func one(sku string, units int64, key string) api.ReserveBatchItem {
 	return api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: api.ReserveRequest{SKU: sku, Quantity: units}}
 }
@@ -78,7 +79,7 @@ func cart(key string, lines ...api.Line) api.ReserveBatchItem {
 	return api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: api.ReserveRequest{Lines: lines}}
 }
 
-// by is the request of a buyer.
+// withBuyer returns the request with a buyer ID.
 func by(buyer string, req api.ReserveBatchItem) api.ReserveBatchItem {
 	req.BuyerID = buyer
 	return req
@@ -93,7 +94,7 @@ func reserve(t *testing.T, r *Router, req api.ReserveBatchItem) allocator.Result
 	return got
 }
 
-// Operations that wait for their outcome.
+// The following helpers are blocking versions of the router's asynchronous operations.
 
 // await calls an asynchronous operation and waits for its result.
 func await[T any](start func(done func(T, error))) (T, error) {

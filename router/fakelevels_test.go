@@ -11,11 +11,10 @@ import (
 	"stockade/shard/levels"
 )
 
-// fakeLevels are always current levels of a fakeCluster, for the SKUs that were
-// wanted.
+// fakeLevels implements Levels with the current levels of a fakeCluster, for the subscribed SKUs.
 type fakeLevels struct {
 	c   *fakeCluster
-	age time.Duration // their reported age
+	age time.Duration // The age that Cut reports.
 
 	mu     sync.Mutex
 	wanted map[allocator.SKU]int
@@ -25,7 +24,7 @@ func newFakeLevels(c *fakeCluster) *fakeLevels {
 	return &fakeLevels{c: c, wanted: make(map[allocator.SKU]int)}
 }
 
-// use is an option of fakeCluster.router.
+// install makes a router use the levels. It is an option for fakeCluster.router.
 func (l *fakeLevels) use(r *Router) { r.levels = l }
 
 func (l *fakeLevels) Want(sku allocator.SKU) bool {
@@ -73,7 +72,7 @@ func (l *fakeLevels) Stocked(sku allocator.SKU) (all []levels.ShardStock) {
 	return all
 }
 
-// metricValue is the value of a counter or gauge.
+// metricValue returns the value of a counter or gauge.
 func metricValue(c prometheus.Collector) float64 {
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(c)

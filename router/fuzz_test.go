@@ -10,18 +10,17 @@ import (
 	"stockade/internal/testutil/fuzzing"
 )
 
-// Memory limits for parsing a text: some copies of it, and an error.
+// Parsing a text may allocate enough memory for a few copies of it, and for an error.
 const textPerByte, textAlways = 8, 32 << 10
 
-// FuzzCursor decodes arbitrary cursors. An accepted one must be the only one for its
-// position.
+// FuzzCursor decodes arbitrary cursors. An accepted cursor must be the only encoding of its position.
 func FuzzCursor(f *testing.F) {
 	for _, sku := range []allocator.SKU{"a", "shoe-42", "x.y_z"} {
 		f.Add(encodeCursor(sku))
 	}
 	f.Add("")
 	f.Add("MQ")
-	f.Add("MXB") // unused bits set
+	f.Add("MXB") // The unused bits are set.
 	f.Add("MXA\n")
 	f.Add("====")
 	f.Fuzz(func(t *testing.T, cursor string) {
@@ -31,18 +30,17 @@ func FuzzCursor(f *testing.F) {
 		switch {
 		case err != nil || cursor == "":
 			if after != "" {
-				t.Errorf("%q after %q", cursor, after)
+				t.Errorf("the empty or invalid cursor %q decoded to %q, want an empty SKU", cursor, after)
 			}
 		case !allocator.ValidSKU(after):
-			t.Errorf("%q is after %q", cursor, after)
+			t.Errorf("the cursor %q decoded to %q, want a valid SKU", cursor, after)
 		case encodeCursor(after) != cursor:
-			t.Errorf("%q and %q are after %s", cursor, encodeCursor(after), after)
+			t.Errorf("the cursors %q and %q both decode to %s, want only one accepted", cursor, encodeCursor(after), after)
 		}
 	})
 }
 
-// FuzzKeyTime reads the time in arbitrary keys. Another parser must find the same UUIDv7
-// with the same time.
+// FuzzKeyTime reads the time in arbitrary keys. For a UUIDv7, package uuid must find the same time.
 func FuzzKeyTime(f *testing.F) {
 	f.Add("0199dd3e-8c3b-7abc-8def-0123456789ab")
 	f.Add("0199DD3E-8C3B-7ABC-BDEF-0123456789AB")
@@ -57,14 +55,14 @@ func FuzzKeyTime(f *testing.F) {
 			return
 		}
 		if at < firstKeyTime || at >= lastKeyTime {
-			t.Errorf("%q is of %d", key, at)
+			t.Errorf("the key %q has the time %d, want one between 2020 and 2100", key, at)
 		}
 		if len(key) == ulidLen {
 			return
 		}
 		id, err := uuid.Parse(key)
 		if err != nil || id.Version() != 7 || id.Variant() != uuid.RFC4122 || fmt.Sprintf("%x", id[:6]) != fmt.Sprintf("%012x", int64(at)) {
-			t.Errorf("%q is taken for a key of %d, and another reader says %v (%v)", key, at, id, err)
+			t.Errorf("the key %q has the time %d, but uuid.Parse returned %v, %v, want a UUIDv7 with that time", key, at, id, err)
 		}
 	})
 }

@@ -9,20 +9,23 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// What a shard could not take, or did not answer, is tried so often, with such a pause: longer than the election of a leader takes.
+// Together, the attempts of Retry and the pauses between them last longer than a leader election.
 const (
 	insistTries = 4
 	insistPause = 500 * time.Millisecond
 )
 
-// Passing reports whether an error may be over soon.
+// IsTransient reports whether a retry may soon succeed after the error. An error that waits for a cluster upgrade
+// is not transient.
 func Passing(err error) bool {
-	gone, unavailable := errors.AsType[*Unavailable](err)
+	unavailableErr, unavailable := errors.AsType[*Unavailable](err)
 	_, unknown := errors.AsType[*UnknownOutcome](err)
-	return unknown || unavailable && (!gone.Local || gone.Reason != shardrpc.ReasonNotReady) // that one waits for an upgrade
+	needsUpgrade := unavailable && unavailableErr.Local && unavailableErr.Reason == shardrpc.ReasonNotReady
+	return unknown || unavailable && !needsUpgrade
 }
 
-// Insist tries again while errors are Passing. It is for work on many SKUs, which nobody can repeat for a few of them.
+// Retry calls try, and repeats the call a few times while the error is transient. Operations on many SKUs use it,
+// because their client cannot retry individual SKUs.
 func Insist(ctx context.Context, try func() error) error {
 	for n := 1; ; n++ {
 		if err := try(); n == insistTries || !Passing(err) || !sleep.For(ctx, insistPause) {

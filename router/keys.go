@@ -9,32 +9,31 @@ import (
 	"stockade/allocator"
 )
 
-// domain separates hashes for different purposes: the same text has a different
-// hash in each. All routers must agree on the values: never reuse one.
+// domain separates hashes by purpose, so that the same text has a different hash in each domain. All routers must
+// agree on the values, so never change or reuse one.
 type domain byte
 
 const (
-	domainRouting     domain = iota + 1 // the home shard
-	domainIdempotency                   // an idempotency key within its buyer's scope
-	domainBuyer                         // a buyer id
-	domainReturn                        // a return's key, within its reservation
-	domainPut                           // a PUT's key, within its SKU
-	domainRestock                       // a restock's key, within its SKU
-	domainAdjust                        // an adjustment's key, within its SKU
-	domainBody                          // fingerprints of bodies
-	domainIDs                           // the mark of the cluster's reservation ids
-	domainShip                          // a shipment's key, within its reservation
-	domainCount                         // a count's key, within its SKU
-	domainChange                        // a change's key, within its reservation
-	domainWait                          // the bodies of requests for a waiting list, whose keys are those of reservations
-	domainMove                          // a move's key, within the SKU that gives units
-	domainExchange                      // an exchange's key, within its reservation
-	domainBulkJob                       // the ID of a bulk job
+	domainRouting     domain = iota + 1 // The choice of the home shard.
+	domainIdempotency                   // A reservation's idempotency key, scoped to its buyer.
+	domainBuyer                         // A buyer ID.
+	domainReturn                        // A return's key, scoped to its reservation.
+	domainPut                           // A PUT's key, scoped to its SKU.
+	domainRestock                       // A restock's key, scoped to its SKU.
+	domainAdjust                        // An adjustment's key, scoped to its SKU.
+	domainBody                          // The fingerprint of a request body.
+	domainIDs                           // The cluster-specific value in reservation IDs.
+	domainShip                          // A shipment's key, scoped to its reservation.
+	domainCount                         // An inventory count's key, scoped to its SKU.
+	domainChange                        // A change's key, scoped to its reservation.
+	domainWait                          // A waitlist request's body. Its key uses domainIdempotency.
+	domainMove                          // A move's key, scoped to its source SKU.
+	domainExchange                      // An exchange's key, scoped to its reservation.
+	domainBulkJob                       // The ID of a bulk job.
 )
 
-// hasher computes the cluster's keyed hashes: SipHash-2-4 with 128 bits of
-// output. Without the secret, nobody can construct colliding keys or overload
-// one shard. It is immutable.
+// hasher computes the cluster's keyed hashes with SipHash-2-4 and 128 bits of output. Without the secret, a client
+// cannot construct colliding keys or overload one shard. A hasher is immutable.
 type hasher struct {
 	k0, k1    uint64
 	purchases *purchases
@@ -48,7 +47,7 @@ func newHasher(secret [16]byte) hasher {
 	}
 }
 
-// hashRoom fits most texts to be hashed, to avoid an allocation.
+// hashBufferSize is the size of a stack buffer that fits most hash inputs, which avoids an allocation.
 const hashRoom = 512
 
 // sum hashes parts in a domain. Each part is preceded by its length, so that
@@ -74,8 +73,8 @@ func (h hasher) home(routingKey string, shards int) allocator.ShardID {
 	return allocator.ShardID(binary.LittleEndian.Uint64(sum[:8]) % uint64(shards))
 }
 
-// key hashes an idempotency key within a scope. Without one it returns a unique
-// key, so that the router's own retries of the command have an effect only once.
+// commandKey hashes an idempotency key within a scope. If the client sent no key, it returns a random one, so that
+// the router's own retries of the command take effect only once.
 func (h hasher) key(d domain, scope, key string) allocator.Key {
 	if key == "" {
 		return allocator.Key(randomKey())
@@ -83,7 +82,7 @@ func (h hasher) key(d domain, scope, key string) allocator.Key {
 	return allocator.Key(h.sum(d, scope, key))
 }
 
-// ids is the mark of the cluster's reservation ids.
+// idMark returns the value that distinguishes this cluster's reservation IDs from those of other clusters.
 func (h hasher) ids() allocator.IDMark {
 	sum := h.sum(domainIDs)
 	return allocator.IDMark(binary.LittleEndian.Uint16(sum[:2]))
@@ -108,12 +107,12 @@ func randomKey() (key [16]byte) {
 	return key
 }
 
-// body is the canonical encoding of a client's request. Requests have equal
-// encodings exactly if they are equal: values have fixed positions, texts their
-// length, and each operation its own first byte.
+// canonicalBody is the canonical encoding of a client's request, from which its fingerprint is computed. Two
+// encodings are equal exactly if the requests are equal. Values have fixed positions, strings are prefixed with
+// their length, and each operation has its own prefix.
 type body []byte
 
-// newBody starts the encoding for the operation of a domain.
+// newBody starts the canonical encoding of a request for the given operation.
 func newBody(op domain) body {
 	return append(make(body, 0, hashRoom), byte(domainBody), byte(op))
 }

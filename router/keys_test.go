@@ -15,8 +15,8 @@ import (
 	"stockade/router/api"
 )
 
-// TestHashesNeverChange compares hashes with those of the first version: routers
-// of different releases must agree on home shards and keys.
+// TestHashesNeverChange compares hashes with those of the first release. Routers of different releases must agree
+// on home shards and keys.
 func TestHashesNeverChange(t *testing.T) {
 	h := newHasher(testSecret)
 	key := h.key(domainIdempotency, "buyer", "key")
@@ -47,18 +47,18 @@ func TestHashesAreKeptApart(t *testing.T) {
 	for d := domainRouting; d <= domainBody; d++ {
 		add(fmt.Sprintf("domain %d", d), h.sum(d, "a", "b"))
 	}
-	add("parts cut elsewhere", h.sum(domainRouting, "ab", ""))
+	add("different part boundaries", h.sum(domainRouting, "ab", ""))
 	add("one part", h.sum(domainRouting, "ab"))
 	other := testSecret
 	other[15]++
 	add("another secret", newHasher(other).sum(domainRouting, "a", "b"))
 	made, another := h.key(domainReturn, "", ""), h.key(domainReturn, "", "")
 	if made == another {
-		t.Error("two requests without a key got the same one")
+		t.Error("two requests without a key got the same random key, want different ones")
 	}
 }
 
-// TestHomesAreSpread: all shards must get about the same share.
+// TestHomeShardsAreBalanced checks that all shards get about the same share of buyers.
 func TestHomesAreSpread(t *testing.T) {
 	h := newHasher(testSecret)
 	const shards, keys = 16, 16_000
@@ -68,7 +68,7 @@ func TestHomesAreSpread(t *testing.T) {
 	}
 	for shard, n := range count {
 		if n < keys/shards*8/10 || n > keys/shards*12/10 {
-			t.Errorf("shard %d got %d of %d keys", shard, n, keys)
+			t.Errorf("shard %d got %d of %d keys, want an equal share within 20%%", shard, n, keys)
 		}
 	}
 }
@@ -102,33 +102,33 @@ func TestBodiesDifferWhenRequestsDo(t *testing.T) {
 		"the key": func(r *api.ReserveBatchItem) { r.IdempotencyKey = "other" },
 	} {
 		if fingerprint(change) != same {
-			t.Errorf("%s must not matter", name)
+			t.Errorf("changing %s changed the fingerprint, want it unchanged", name)
 		}
 	}
 	for name, change := range map[string]func(*api.ReserveBatchItem){
-		"quantity":  func(r *api.ReserveBatchItem) { r.Lines[0].Quantity++ },
-		"SKU":       func(r *api.ReserveBatchItem) { r.Lines[0].SKU = "c" },
-		"a line":    func(r *api.ReserveBatchItem) { r.Lines = r.Lines[:1] },
-		"texts cut": func(r *api.ReserveBatchItem) { r.BuyerID, r.Reference = "br", "" },
+		"quantity":                     func(r *api.ReserveBatchItem) { r.Lines[0].Quantity++ },
+		"SKU":                          func(r *api.ReserveBatchItem) { r.Lines[0].SKU = "c" },
+		"a line":                       func(r *api.ReserveBatchItem) { r.Lines = r.Lines[:1] },
+		"the boundary between strings": func(r *api.ReserveBatchItem) { r.BuyerID, r.Reference = "br", "" },
 	} {
 		if fingerprint(change) == same {
-			t.Errorf("%s must matter", name)
+			t.Errorf("changing %s kept the fingerprint, want a different one", name)
 		}
 	}
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[api.ReserveRequest]()) {
 		if f.Name == "Lines" || f.Name == "SKU" || f.Name == "Quantity" || f.Name == "AtLeast" {
-			continue // without lines there is no request, and with them no other units
+			continue // These fields describe the lines, which the cases above cover.
 		}
 		changed := fingerprint(func(r *api.ReserveBatchItem) {
 			reflect.ValueOf(&r.ReserveRequest).Elem().FieldByIndex(f.Index).SetZero()
 		}) != same
-		if changed != (f.Name != "WaitMS") { // a retry may have another one
-			t.Errorf("%s changes the fingerprint: %v", f.Name, changed)
+		if changed != (f.Name != "WaitMS") { // A retry may have a different wait.
+			t.Errorf("clearing %s changed the fingerprint: %v, want %v", f.Name, changed, !changed)
 		}
 	}
 }
 
-// TestPutsDifferWhenPoliciesDo changes each field of a policy that clients can set.
+// TestPutBodyCoversAllPolicyFields checks that each policy field that clients can set changes the canonical body.
 func TestPutsDifferWhenPoliciesDo(t *testing.T) {
 	bodies := map[string]string{string(putBody(&allocator.PutSKU{SKU: "a"})): "nothing"}
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[allocator.Policy]()) {
@@ -146,7 +146,7 @@ func TestPutsDifferWhenPoliciesDo(t *testing.T) {
 			v.Index(0).SetUint(1)
 		}
 		if other, taken := bodies[string(putBody(&c))]; taken {
-			t.Errorf("%s looks like %s", f.Name, other)
+			t.Errorf("setting %s gives the same body as setting %s, want different bodies", f.Name, other)
 		}
 		bodies[string(putBody(&c))] = f.Name
 	}
@@ -188,12 +188,12 @@ func TestKeyTime(t *testing.T) {
 		{"", 0},
 	} {
 		if got := keyTime(c.key); got != c.want {
-			t.Errorf("%q: got %d, want %d", c.key, got, c.want)
+			t.Errorf("keyTime(%q) returned %d, want %d", c.key, got, c.want)
 		}
 	}
 }
 
-// TestMergedLines compares two ways to add up random lines.
+// TestMergeLines compares mergeLines with a simple model, for random lines.
 func TestMergedLines(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		lines := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) api.Line {
@@ -211,7 +211,7 @@ func TestMergedLines(t *testing.T) {
 		got, err := mergeLines(lines)
 		if tooMany {
 			if err == nil {
-				t.Fatal("a sum beyond the limit was taken")
+				t.Fatal("mergeLines accepted a sum above the maximum quantity, want an error")
 			}
 			return
 		}
@@ -226,12 +226,12 @@ func TestMergedLines(t *testing.T) {
 	})
 }
 
-// TestIDsAreMarked: another cluster has another mark. TestHashesNeverChange
-// covers that routers of one cluster have the same.
+// TestIDMarkDependsOnSecret checks that clusters have different ID marks. TestHashesNeverChange checks that the
+// routers of one cluster have the same mark.
 func TestIDsAreMarked(t *testing.T) {
 	other := testSecret
 	other[0]++
 	if newHasher(testSecret).ids() == newHasher(other).ids() {
-		t.Error("two clusters have the same mark; by accident that is one in 65,536, so it is this secret, or a bug")
+		t.Error("two secrets give the same ID mark, want different ones (the chance of a coincidence is 1 in 65,536)")
 	}
 }

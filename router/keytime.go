@@ -11,8 +11,8 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// Times in keys are used only between these years. Others mean that the text
-// only looks like a UUIDv7 or ULID.
+// The time in a key is used only if it lies between these bounds. Any other time means that the key merely looks
+// like a UUIDv7 or a ULID.
 var (
 	firstKeyTime = allocator.Millis(time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli())
 	lastKeyTime  = allocator.Millis(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli())
@@ -21,11 +21,11 @@ var (
 const (
 	uuidLen     = 36
 	ulidLen     = 26
-	ulidTimeLen = 10 // characters of an ULID that hold its time
+	ulidTimeLen = 10 // The number of leading characters that hold a ULID's time.
 )
 
-// keyTime returns the creation time in an idempotency key that is a UUIDv7 or a
-// ULID, else 0.
+// keyTime returns the creation time in an idempotency key that is a UUIDv7 or a ULID. It returns 0 for any other
+// key.
 func keyTime(key string) allocator.Millis {
 	var t allocator.Millis
 	switch len(key) {
@@ -49,7 +49,7 @@ func (r *core) stockKeyTime(key string) allocator.Millis {
 	return keyTime(key)
 }
 
-// uuidTime reads a UUIDv7, whose first 48 bits are milliseconds; 0 for anything else.
+// uuidTime returns the time in a UUIDv7, whose first 48 bits are milliseconds. It returns 0 for any other text.
 func uuidTime(key string) allocator.Millis {
 	id, err := uuid.Parse(key)
 	if err != nil || id.Version() != 7 || id.Variant() != uuid.RFC4122 {
@@ -61,9 +61,8 @@ func uuidTime(key string) allocator.Millis {
 // ulidAlphabet is Crockford's base 32.
 const ulidAlphabet = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 
-// ulidTime reads 26 characters of base 32, of which ten are milliseconds; 0 for
-// anything else. A text of 26 digits is not taken for a ULID: only one ULID in
-// ten million has no letter.
+// ulidTime returns the time in a ULID, whose first ten characters are milliseconds in base 32. It returns 0 for any
+// other text. A text of 26 digits does not count as a ULID, because only one ULID in ten million has no letter.
 func ulidTime(key string) allocator.Millis {
 	upper := strings.ToUpper(key)
 	letters := false

@@ -10,37 +10,34 @@ import (
 	"stockade/shard/levels"
 )
 
-// Decisions that a router makes from levels, without asking a shard: where to
-// send a request that any shard may decide, and which requests to refuse at
-// once. Only the log decides about sales.
+// This file contains the two decisions that a router makes from cached stock levels: which shard gets a request
+// that any shard may process, and which requests it rejects immediately. Only a shard's log can grant a
+// reservation.
 //
-// Both are only for requests without key and buyer. A buyer determines the home
-// shard. A request with a key may be a retry, and only its home shard has the
-// first answer. The leader there refuses new ones from memory too, so that the
-// router would save only a call.
+// Both decisions apply only to requests without an idempotency key and without a buyer. A buyer determines the home
+// shard. A request with a key may be a retry, and only its home shard has the first result. That shard's leader
+// also rejects new requests from memory, so the router would save only one call.
 
-// Levels is what a router knows of the shards without asking them. *levels.Table
-// implements it, also when nil.
+// Levels is the router's cache of the shards' stock levels. *levels.Table implements it, even if the pointer is
+// nil.
 type Levels interface {
-	// Want keeps the levels of a SKU fresh for a while; false if there is no
-	// room.
+	// Want keeps the levels of a SKU up to date for a while. It returns false if the cache is full.
 	Want(sku allocator.SKU) bool
-	// Cut returns the levels of all shards if they are known, and the time up to
-	// which they include everything.
+	// Cut returns the levels of all shards if they are cached. They include every change before asOf.
 	Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, ok bool)
-	// Left is how many units are for sale or in transit, by the same levels.
+	// Left returns the number of units that are available or in transit, according to the cached levels.
 	Left(sku allocator.SKU) (units allocator.Quantity, ok bool)
-	// SoldOut reports whether fresh levels prove that all shards together have
-	// fewer units for sale or in transit.
+	// SoldOut reports whether fresh levels prove that fewer than the given units are available or in transit on all
+	// shards together.
 	SoldOut(sku allocator.SKU, units allocator.Quantity) bool
-	// Stocked lists the shards with units for sale, the richest first.
+	// Stocked returns the shards that have available units, in descending order of units.
 	Stocked(sku allocator.SKU) []levels.ShardStock
 }
 
 var _ Levels = (*levels.Table)(nil)
 
-// refuseByLevels refuses a request if levels prove a lack of units and no other
-// reason could apply; nil leaves the decision to the shard.
+// rejectFromLevels returns a *Rejection if the cached levels prove that stock is insufficient and no other
+// rejection could apply. It returns nil to leave the decision to the shard.
 func (r *reservations) refuseByLevels(cmd *allocator.Reserve) error {
 	soldOut := func(l allocator.Line) bool { return r.levels.SoldOut(l.SKU, l.Quantity) }
 	limited := func(l allocator.Line) bool { return !r.onlyStockMatters(cmd.TTL, &l) }
@@ -48,19 +45,24 @@ func (r *reservations) refuseByLevels(cmd *allocator.Reserve) error {
 		return nil
 	}
 	short := r.lacking(cmd.Lines)
-	if len(short) == 0 { // some have come back
+	if len(short) == 0 { // Units have become available since the first check.
 		return nil
 	}
 	r.metrics.edge.Inc()
 	r.want(cmd.Lines)
-	refusal := &Refusal{Code: allocator.CodeInsufficientStock, SKU: short[0].SKU, Requested: short[0].Requested, Available: short[0].Available}
+	refusal := &Refusal{
+		Code:      allocator.CodeInsufficientStock,
+		SKU:       short[0].SKU,
+		Requested: short[0].Requested,
+		Available: short[0].Available,
+	}
 	if len(cmd.Lines) > 1 {
 		refusal.Shortages = short
 	}
 	return refusal
 }
 
-// lacking lists the lines for which there are too few units by the levels.
+// shortagesFromLevels returns the lines that have too few units according to the cached levels.
 func (r *reservations) lacking(lines []allocator.Line) (short []allocator.Shortage) {
 	for _, l := range lines {
 		if units, ok := r.levels.Left(l.SKU); ok && units < l.Quantity {
@@ -70,9 +72,8 @@ func (r *reservations) lacking(lines []allocator.Line) (short []allocator.Shorta
 	return short
 }
 
-// onlyStockMatters reports whether the anchor's policy allows a line, so that only
-// a lack of stock could refuse it. A wrong clock may change the reason of a
-// refusal, but never refuse a possible sale.
+// policyAllowsLine reports whether the cached policy allows a line, so that only insufficient stock could reject
+// it. A wrong clock can change the reason of a rejection, but never rejects a possible sale.
 func (r *reservations) onlyStockMatters(ttl allocator.Millis, l *allocator.Line) bool {
 	cut, _, ok := r.levels.Cut(l.SKU)
 	if !ok {
@@ -83,13 +84,14 @@ func (r *reservations) onlyStockMatters(ttl allocator.Millis, l *allocator.Line)
 		return false
 	}
 	p := &cut[anchor].Policy
-	return saleStatus(p, allocator.Millis(r.now().UnixMilli())) == api.SaleOn && !p.RequireToken && !p.BuyerRequired && !p.Composed &&
+	return saleStatus(p, allocator.Millis(r.now().UnixMilli())) == api.SaleOn &&
+		!p.RequireToken && !p.BuyerRequired && !p.Composed &&
 		(p.MaxPerReservation == 0 || l.Quantity <= p.MaxPerReservation) &&
 		(p.MaxTTL == 0 || ttl <= p.MaxTTL)
 }
 
-// helped reports whether levels could have decided a request that got this answer: to refuse it, or to choose among
-// several shards. Those of SKUs that don't exist are not wanted, because clients can invent any number.
+// levelsWouldHelp reports whether cached levels could have helped to reject or to route a request that ended with
+// the given code. It returns false for SKUs that do not exist, because clients can invent any number of them.
 func (r *core) helped(by allocator.Code) bool {
 	switch by {
 	case allocator.CodeSKUNotFound, allocator.CodeSKUUnknown:
@@ -100,32 +102,35 @@ func (r *core) helped(by allocator.Code) bool {
 	return r.selling() > 1
 }
 
-// want keeps the levels of all lines' SKUs fresh.
+// subscribeLevels keeps the cached levels of the lines' SKUs up to date.
 func (r *core) want(lines []allocator.Line) {
 	for i := range lines {
 		r.levels.Want(lines[i].SKU)
 	}
 }
 
-// ample is the stock from which requests go to all shards alike. By stock they would all go to the anchor, which has it.
+// ampleStockThreshold is the stock from which requests are spread evenly over the shards. Routing by stock would
+// send them all to the anchor shard, which receives new stock.
 const ample = 10_000
 
-// richHome picks a shard for a request that any may decide, at random by the
-// stock of its scarcest SKU, so that few of the last units have to move. False
-// if nothing is known, or there are ample units.
+// pickShardByStock chooses a shard for a request that any shard may process. The choice is random, weighted by each
+// shard's stock of the cart's scarcest SKU, so that few of the last units need a transfer. It returns false if no
+// levels are cached or stock is ample.
 func (r *reservations) richHome(lines []allocator.Line) (allocator.ShardID, bool) {
 	var stocked []levels.ShardStock
 	var need, least allocator.Quantity
 	for i := range lines {
 		all := r.levels.Stocked(lines[i].SKU)
 		if sum := sumStock(all); sum > 0 && (stocked == nil || sum < least) {
-			stocked, need, least = all, lines[i].Quantity, sum
+			stocked = all
+			need = lines[i].Quantity
+			least = sum
 		}
 	}
 	if stocked == nil || least >= ample {
 		return 0, false
 	}
-	enough := 0 // shards with enough units come first
+	enough := 0 // The list is sorted, so shards with enough units come first.
 	for enough < len(stocked) && stocked[enough].Available >= need {
 		enough++
 	}
@@ -135,10 +140,11 @@ func (r *reservations) richHome(lines []allocator.Line) (allocator.ShardID, bool
 	return draw(stocked, rand.N(sumStock(stocked))), true
 }
 
-// draw returns the shard that has the unit with a number, counted from 0.
+// shardOwningUnit numbers the available units of all shards from 0, and returns the shard that has the given unit.
 func draw(stocked []levels.ShardStock, unit allocator.Quantity) allocator.ShardID {
 	for _, s := range stocked {
-		if unit -= s.Available; unit < 0 {
+		unit -= s.Available
+		if unit < 0 {
 			return s.Shard
 		}
 	}

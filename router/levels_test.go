@@ -10,9 +10,8 @@ import (
 	"stockade/shard/levels"
 )
 
-// TestEdgeRefusesWithoutAShard: a request without key and buyer for more than
-// all shards have is refused without asking one. All others are left to the
-// shard.
+// TestRejectFromLevels checks that the router itself rejects a request without a key or buyer if all shards
+// together have too few units. It must leave all other requests to the shard.
 func TestEdgeRefusesWithoutAShard(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	levels := newFakeLevels(c)
@@ -32,30 +31,30 @@ func TestEdgeRefusesWithoutAShard(t *testing.T) {
 		"a cart":           {many, true},
 		"a key":            {one("a", 4, "k"), false},
 		"a buyer":          {by("b", one("a", 4, "")), false},
-		"in line":          {patient, false},
+		"may wait":         {patient, false},
 	} {
 		before, refused := c.Commands(), metricValue(r.metrics.edge)
 		_, err := r.Reserve(t.Context(), row.req)
 		var refusal *Refusal
 		if !errors.As(err, &refusal) || refusal.Code != allocator.CodeInsufficientStock || refusal.SKU != "a" || refusal.Requested != 4 || refusal.Available != 3 {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want CodeInsufficientStock with 4 units of a requested and 3 available", name, err)
 		}
 		if asked := c.Commands() > before; asked == row.edge {
-			t.Errorf("%s: a shard was asked: %v", name, asked)
+			t.Errorf("%s: a shard got a command: %v, want %v", name, asked, !row.edge)
 		}
 		if edge := metricValue(r.metrics.edge) > refused; edge != row.edge {
-			t.Errorf("%s: counted as refused at the edge: %v", name, edge)
+			t.Errorf("%s: the metric counted a rejection from levels: %v, want %v", name, edge, row.edge)
 		}
 	}
 	before := c.Commands()
 	out, _ := r.ReserveBatch(t.Context(), []api.ReserveBatchItem{one("a", 4, ""), one("a", 1, "")})
 	if !refusedWith(out[0].Err, allocator.CodeInsufficientStock) || out[1].Err != nil || c.Commands() != before+1 {
-		t.Errorf("a batch: %v, %v; %d commands", out[0].Err, out[1].Err, c.Commands()-before)
+		t.Errorf("the batch returned %v and %v with %d commands, want CodeInsufficientStock and success with 1 command", out[0].Err, out[1].Err, c.Commands()-before)
 	}
 }
 
-// TestEdgeLeavesOtherRefusalsToTheShard: lack of stock is the last reason in the
-// order of precedence. If an earlier one may apply, the shard decides.
+// TestLevelsLeaveOtherRejectionsToShard checks that the shard decides whenever another rejection may apply, because
+// insufficient stock has the lowest precedence.
 func TestEdgeLeavesOtherRefusalsToTheShard(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	levels := newFakeLevels(c)
@@ -80,23 +79,22 @@ func TestEdgeLeavesOtherRefusalsToTheShard(t *testing.T) {
 		req := one(sku, 3, "")
 		req.TTLSeconds = 120
 		if _, err := r.Reserve(t.Context(), req); !refusedWith(err, want) {
-			t.Errorf("%s: %v, want %v", sku, err, want)
+			t.Errorf("reserving %s returned %v, want %v", sku, err, want)
 		}
 	}
 	if got := metricValue(r.metrics.edge); got != 0 {
-		t.Errorf("%v were refused at the edge", got)
+		t.Errorf("%v requests were rejected from levels, want 0", got)
 	}
-	// A cart is left to the shard if the levels of one of its SKUs are not
-	// fresh.
+	// A cart is left to the shard if one of its SKUs has no fresh levels.
 	put(t, r, "empty", 0)
 	levels.Want("empty")
 	if _, err := r.Reserve(t.Context(), cart("", api.Line{SKU: "empty", Quantity: 1}, api.Line{SKU: "nowhere", Quantity: 1})); !refusedWith(err, allocator.CodeSKUNotFound) {
-		t.Errorf("a cart with a SKU that does not exist: %v", err)
+		t.Errorf("a cart with an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }
 
-// TestLevelsAreWantedForWhatIsSold: for requests that can use them, and not for
-// SKUs that don't exist.
+// TestLevelSubscriptions checks that the router subscribes to levels only for requests that can use them, and only
+// for SKUs that exist.
 func TestLevelsAreWantedForWhatIsSold(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	levels := newFakeLevels(c)
@@ -107,23 +105,24 @@ func TestLevelsAreWantedForWhatIsSold(t *testing.T) {
 	_, _ = r.Reserve(t.Context(), one("b", 1, "key"))
 	_, _ = r.Availability(t.Context(), "b", false)
 	if levels.wants("nowhere") != 0 || levels.wants("b") != 0 {
-		t.Errorf("wanted for nothing: %v", levels.wanted)
+		t.Errorf("the subscriptions are %v, want none", levels.wanted)
 	}
 	reserve(t, r, one("a", 1, ""))
 	if levels.wants("a") != 1 {
-		t.Error("not wanted after a sale without a key")
+		t.Errorf("a reservation without a key led to %d subscriptions, want 1", levels.wants("a"))
 	}
-	_, _ = r.Reserve(t.Context(), one("a", 1, "")) // refused at the edge
+	_, _ = r.Reserve(t.Context(), one("a", 1, "")) // The router rejects this from levels.
 	if levels.wants("a") != 2 {
-		t.Error("not wanted any more, and refused at the edge")
+		t.Errorf("after a rejection from levels, there are %d subscriptions, want 2", levels.wants("a"))
 	}
 	_, _ = r.ReserveBatch(t.Context(), []api.ReserveBatchItem{one("b", 2, "")})
 	if levels.wants("b") != 1 {
-		t.Error("not wanted after a refusal by a shard")
+		t.Errorf("a rejection by a shard led to %d subscriptions, want 1", levels.wants("b"))
 	}
 }
 
-// TestOneShardNeedsNoLevels: they could only refuse, once there is too little.
+// TestOneShardSubscribesOnlyWhenSoldOut checks that a single shard needs no levels until stock runs out, because
+// levels can then only serve to reject.
 func TestOneShardNeedsNoLevels(t *testing.T) {
 	c := newFakeCluster(t, 1)
 	levels := newFakeLevels(c)
@@ -131,15 +130,15 @@ func TestOneShardNeedsNoLevels(t *testing.T) {
 	put(t, r, "a", 1)
 	reserve(t, r, one("a", 1, ""))
 	if levels.wants("a") != 0 {
-		t.Error("wanted while there is enough")
+		t.Errorf("with enough stock, there are %d subscriptions, want 0", levels.wants("a"))
 	}
 	if _, err := r.Reserve(t.Context(), one("a", 1, "")); !refusedWith(err, allocator.CodeInsufficientStock) || levels.wants("a") != 1 {
-		t.Errorf("%v, and wanted %d times", err, levels.wants("a"))
+		t.Errorf("got %v and %d subscriptions, want CodeInsufficientStock and 1", err, levels.wants("a"))
 	}
 }
 
-// TestRichHome: a request that any shard may decide goes to one with enough
-// units if there is one, with equal probability for each unit.
+// TestPickShardByStock checks that a request goes to a shard with enough units if there is one, with equal
+// probability for each unit.
 func TestRichHome(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	stock := map[allocator.SKU][]levels.ShardStock{
@@ -161,23 +160,23 @@ func TestRichHome(t *testing.T) {
 		return allocator.Line{SKU: sku, Quantity: q}
 	}
 	if got := count(line("even", 1)); got[2] < 2800 || got[2] > 3200 || got[0]+got[2] != 4000 {
-		t.Errorf("300 to 100: %v", got)
+		t.Errorf("with stock in the ratio 3:1, the requests per shard are %v, want about 3000 for shard 2 and the rest for shard 0", got)
 	}
 	if got := count(line("even", 101)); got[2] != 4000 {
-		t.Errorf("only shard 2 has enough: %v", got)
+		t.Errorf("when only shard 2 has enough, the requests per shard are %v, want all for shard 2", got)
 	}
 	if got := count(line("even", 1000)); got[0] == 0 || got[0]+got[2] != 4000 {
-		t.Errorf("none has enough: %v", got)
+		t.Errorf("when no shard has enough, the requests per shard are %v, want them spread over shards 0 and 2", got)
 	}
 	if got := count(line("even", 1), line("scarce", 2)); got[3] != 4000 {
-		t.Errorf("the scarcest of a cart decides: %v", got)
+		t.Errorf("for a cart, the requests per shard are %v, want all for shard 3, which has the scarcest SKU", got)
 	}
 	if got := count(line("unknown", 1), line("ample", 1)); len(got) != 0 {
-		t.Errorf("nothing is known, or all shards shall sell: %v", got)
+		t.Errorf("with unknown or ample stock, the requests per shard are %v, want no shard chosen", got)
 	}
 }
 
-// tableLevels are levels with a fixed stock per shard.
+// fixedLevels reports a fixed stock per shard.
 type tableLevels struct {
 	*fakeLevels
 	stock map[allocator.SKU][]levels.ShardStock
@@ -185,7 +184,7 @@ type tableLevels struct {
 
 func (l tableLevels) Stocked(sku allocator.SKU) []levels.ShardStock { return l.stock[sku] }
 
-// TestKeyedHomesStayWhereTheyAre: a key or a buyer decides, whatever the levels.
+// TestKeyedRequestsIgnoreLevels checks that a key or a buyer determines the home shard, whatever the levels are.
 func TestKeyedHomesStayWhereTheyAre(t *testing.T) {
 	c := newFakeCluster(t, 8)
 	levels := newFakeLevels(c)
@@ -197,12 +196,12 @@ func TestKeyedHomesStayWhereTheyAre(t *testing.T) {
 		with, err := r.reserve(&req)
 		without, _ := plain.reserve(&req)
 		if err != nil || with.Shard != without.Shard || with.want != nil {
-			t.Errorf("%+v: shard %d with levels, %d without (%v)", req, with.Shard, without.Shard, err)
+			t.Errorf("%+v goes to shard %d with levels and to %d without (error %v), want the same shard and no subscription", req, with.Shard, without.Shard, err)
 		}
 	}
-	anchor := allocator.Anchor("a", 8) // where all units are
+	anchor := allocator.Anchor("a", 8) // It has all units.
 	req := one("a", 1, "")
 	if got, err := r.reserve(&req); err != nil || got.Shard != anchor {
-		t.Errorf("without key: shard %d (%v), the units are on %d", got.Shard, err, anchor)
+		t.Errorf("a request without a key goes to shard %d (error %v), want shard %d, which has the units", got.Shard, err, anchor)
 	}
 }

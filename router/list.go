@@ -13,20 +13,21 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// badCursor refuses a cursor.
 func badCursor() error {
 	return invalid(api.FieldError{Parameter: "cursor", Detail: "must be the next_cursor value of a previous page"})
 }
 
-// Selection says which SKUs are meant. The zero value is all.
+// SKUSelection selects SKUs by prefix and filter. The zero value selects all SKUs.
 type Selection struct {
 	Prefix string
 	shardrpc.Filter
 }
 
-// SKUs lists up to limit SKUs of a selection, starting at cursor ("" for the first page), and
-// gives the cursor of the next page; "" on the last. SKUs created while pages are read may be missing.
-func (r *stock) SKUs(ctx context.Context, s Selection, cursor string, limit int) (rows []allocator.SKUSummary, next string, err error) {
+// SKUs returns up to limit selected SKUs in the order of their names, and the cursor of the next page. The cursor is
+// empty for the first page and after the last. SKUs that are created between two pages may be missing.
+func (r *stock) SKUs(
+	ctx context.Context, s Selection, cursor string, limit int,
+) (rows []allocator.SKUSummary, next string, err error) {
 	after, err := decodeCursor(cursor)
 	if err != nil {
 		return nil, "", err
@@ -41,7 +42,8 @@ func (r *stock) SKUs(ctx context.Context, s Selection, cursor string, limit int)
 	more := true
 	for more && err == nil && len(rows) < limit {
 		var some []allocator.SKUSummary
-		if some, more, err = m.take(ctx, max(limit-len(rows), min(limit, 100))); err == nil {
+		some, more, err = m.take(ctx, max(limit-len(rows), min(limit, 100)))
+		if err == nil {
 			some, err = r.confirmed(ctx, &m.ask.Filter, some)
 		}
 		rows = append(rows, some...)
@@ -59,10 +61,14 @@ func (r *stock) question(s Selection) shardrpc.SKUsRequest {
 	return shardrpc.SKUsRequest{Prefix: s.Prefix, Filter: s.Filter}
 }
 
-// confirmed leaves out the rows that a filter does not take: nodes of earlier releases know no filters, and an anchor can't tell
-// alone what is sold out.
-func (r *stock) confirmed(ctx context.Context, f *shardrpc.Filter, rows []allocator.SKUSummary) ([]allocator.SKUSummary, error) {
-	rows = slices.DeleteFunc(rows, func(s allocator.SKUSummary) bool { return !f.Takes(s.SKU, &s.Policy, func() string { return s.Name }) })
+// applyFilter removes the rows that do not match a filter. The anchor shards filter too, but nodes of earlier releases
+// ignore filters, and an anchor shard alone cannot tell whether a SKU is sold out.
+func (r *stock) confirmed(
+	ctx context.Context, f *shardrpc.Filter, rows []allocator.SKUSummary,
+) ([]allocator.SKUSummary, error) {
+	rows = slices.DeleteFunc(rows, func(s allocator.SKUSummary) bool {
+		return !f.Takes(s.SKU, &s.Policy, func() string { return s.Name })
+	})
 	if (f.With|f.Without)&shardrpc.SoldOut == 0 || len(rows) == 0 {
 		return rows, nil
 	}
@@ -75,7 +81,7 @@ func (r *stock) confirmed(ctx context.Context, f *shardrpc.Filter, rows []alloca
 	}), err
 }
 
-// NamesOf gives the SKUs of rows.
+// NamesOf returns the SKU of each row.
 func NamesOf(rows []allocator.SKUSummary) []allocator.SKU {
 	names := make([]allocator.SKU, len(rows))
 	for i := range rows {
@@ -84,24 +90,29 @@ func NamesOf(rows []allocator.SKUSummary) []allocator.SKU {
 	return names
 }
 
-// EachPage gives all SKUs of a selection, a thousand at a time.
+// ForEachSKUPage calls visit for all selected SKUs, in pages of a thousand.
 func (r *stock) EachPage(ctx context.Context, s Selection, take func([]allocator.SKUSummary) error) error {
 	for cursor := ""; ; {
 		rows, next, err := r.SKUs(ctx, s, cursor, 1000)
 		if err == nil {
 			err = take(rows)
 		}
-		if cursor = next; err != nil || next == "" {
+		cursor = next
+		if err != nil || next == "" {
 			return err
 		}
 	}
 }
 
-// Total counts the SKUs of a selection: at their anchors, if these can.
+// CountSKUs returns the number of selected SKUs. The anchor shards count them if they can, and otherwise the router
+// pages through the list.
 func (r *stock) Total(ctx context.Context, s Selection) (int, error) {
 	var total atomic.Int64
 	if r.knows(format.Facts) != nil || (s.With|s.Without)&shardrpc.SoldOut != 0 {
-		err := r.EachPage(ctx, s, func(rows []allocator.SKUSummary) error { total.Add(int64(len(rows))); return nil })
+		err := r.EachPage(ctx, s, func(rows []allocator.SKUSummary) error {
+			total.Add(int64(len(rows)))
+			return nil
+		})
 		return int(total.Load()), err
 	}
 	ctx, end, err := r.during(ctx, anyOther)
@@ -119,11 +130,10 @@ func (r *stock) Total(ctx context.Context, s Selection) (int, error) {
 	return int(total.Load()), asUnavailable(err)
 }
 
-// cursorVersion begins every cursor, so that its content can change.
+// cursorVersion is the prefix of every SKU list cursor, so that the cursor's format can change.
 const cursorVersion = "1"
 
-// encodeCursor makes a cursor from the last SKU of a page. It is opaque to
-// users.
+// encodeCursor returns the cursor that follows the last SKU of a page. The cursor is opaque to clients.
 func encodeCursor(last allocator.SKU) string {
 	return base64.RawURLEncoding.EncodeToString([]byte(cursorVersion + string(last)))
 }
@@ -135,29 +145,31 @@ func decodeCursor(cursor string) (allocator.SKU, error) {
 	raw, err := base64.RawURLEncoding.DecodeString(cursor)
 	text, ok := strings.CutPrefix(string(raw), cursorVersion)
 	last := allocator.SKU(text)
-	if err != nil || !ok || !allocator.ValidSKU(last) || encodeCursor(last) != cursor { // several base64 texts decode to the same bytes
+	// Several base64 texts decode to the same bytes. Accept only the canonical one.
+	if err != nil || !ok || !allocator.ValidSKU(last) || encodeCursor(last) != cursor {
 		return "", badCursor()
 	}
 	return last, nil
 }
 
-// merge merges the anchors' sorted lists. Only one goroutine uses it, but
-// for the first rows of the sources.
+// skuListMerger merges the sorted SKU lists of the anchor shards. The first fetch of each list runs concurrently.
+// After that, only one goroutine uses the merger.
 type merge struct {
 	r       *core
-	ask     shardrpc.SKUsRequest // but for the shard, and where to begin
+	ask     shardrpc.SKUsRequest // The template for requests, without Shard and After.
 	sources []source
 }
 
-// source is the list of one anchor.
+// anchorList is the read position in the SKU list of one anchor shard.
 type source struct {
 	shard allocator.ShardID
-	rows  []allocator.SKUSummary // not returned yet
-	after allocator.SKU          // the last row read
-	end   bool                   // rows has the last ones
+	rows  []allocator.SKUSummary // The rows that are fetched but not yet returned.
+	after allocator.SKU          // The last SKU that was fetched.
+	end   bool                   // The shard has no SKUs beyond rows.
 }
 
-// chunkSlack allows for SKUs that are unevenly distributed over the anchors.
+// extraRowsPerFetch is added to each shard's share of a page, because SKUs are spread unevenly over the anchor
+// shards.
 const chunkSlack = 8
 
 func newMerge(r *core, ask shardrpc.SKUsRequest, after allocator.SKU, limit int) *merge {
@@ -169,10 +181,10 @@ func newMerge(r *core, ask shardrpc.SKUsRequest, after allocator.SKU, limit int)
 	return m
 }
 
-// fillParallel limits the anchors asked concurrently.
+// maxParallelShardReads limits how many shards one list or search request reads concurrently.
 const fillParallel = 32
 
-// fill reads the next rows of one anchor.
+// fetchRows reads the next rows from one anchor shard.
 func (m *merge) fill(ctx context.Context, s *source) error {
 	ask := m.ask
 	ask.Shard, ask.After = s.shard, s.after
@@ -188,7 +200,7 @@ func (m *merge) fill(ctx context.Context, s *source) error {
 	return nil
 }
 
-// take returns the next rows of the merged list, and whether there are more.
+// nextRows returns the next rows of the merged list, and whether more follow.
 func (m *merge) take(ctx context.Context, limit int) (rows []allocator.SKUSummary, more bool, err error) {
 	for len(rows) < limit {
 		s := m.least()
@@ -206,7 +218,7 @@ func (m *merge) take(ctx context.Context, limit int) (rows []allocator.SKUSummar
 	return rows, m.least() != nil, nil
 }
 
-// least returns the source with the first name; nil if all are empty.
+// sourceWithFirstSKU returns the list whose next SKU sorts first. It returns nil if all lists are empty.
 func (m *merge) least() *source {
 	var best *source
 	for i := range m.sources {

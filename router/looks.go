@@ -10,14 +10,18 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// look asks for the levels of SKUs.
+// readCuts reads the stock levels of up to shardrpc.MaxLook SKUs from all active shards, in one round. The cuts may
+// be inexact.
 func (r *core) look(ctx context.Context, skus []allocator.SKU) []shardrpc.Gathered {
 	r.metrics.rounds.Inc()
 	return r.dispatch.Look(ctx, skus, false)
 }
 
-// lookAt is look for any number of SKUs. It stops when a shard does not answer.
-func (r *core) lookAt(ctx context.Context, skus []allocator.SKU, found func(sku allocator.SKU, all shardrpc.Gathered, asOf time.Time)) error {
+// forEachCut reads any number of SKUs with readCuts and calls visit for each. It stops with an *Unavailable if a shard
+// does not respond.
+func (r *core) lookAt(
+	ctx context.Context, skus []allocator.SKU, found func(sku allocator.SKU, all shardrpc.Gathered, asOf time.Time),
+) error {
 	for part := range slices.Chunk(skus, shardrpc.MaxLook) {
 		asOf := r.now()
 		for i, all := range r.look(ctx, part) {
@@ -30,30 +34,32 @@ func (r *core) lookAt(ctx context.Context, skus []allocator.SKU, found func(sku 
 	return nil
 }
 
-// maxLooks is how many looks are under way at once: one can be answered while another one waits for the network.
+// maxConcurrentBatches is the number of batched reads in progress at once. With two, shards can serve one batch
+// while the other is on the network.
 const maxLooks = 2
 
-// looks asks the shards what they have, at once for all who want to know at the same time. So the more requests
-// there are, the less each costs. It is safe for concurrent use.
+// cutBatcher combines concurrent reads of stock levels into batches, so that each read gets cheaper as the load
+// grows. It is safe for concurrent use.
 type looks struct {
 	ask func(context.Context, []allocator.SKU) []shardrpc.Gathered
 
 	mu      sync.Mutex
-	waiting []*look // that have not begun
-	under   int
+	waiting []*look // The batches that have not started.
+	under   int     // The number of goroutines that are fetching batches.
 }
 
-// look asks for some SKUs.
+// cutBatch is a set of SKUs whose stock levels are read together.
 type look struct {
 	skus  []allocator.SKU
-	at    map[allocator.SKU]int // in skus
+	at    map[allocator.SKU]int // The index of each SKU in skus and cuts.
 	done  chan struct{}
-	found []shardrpc.Gathered // set before done is closed
+	found []shardrpc.Gathered // It is set before done is closed.
 
-	readers int // who have not left; looks.mu guards it
+	readers int // The number of callers that still wait. cutBatcher.mu guards it.
 }
 
-// read finds what all shards have of a SKU at some time after the call; false: ctx has ended.
+// read returns the shards' reports on a SKU, from a read that starts after the call. It returns false if ctx ends
+// first.
 func (l *looks) read(ctx context.Context, sku allocator.SKU) (all shardrpc.Gathered, ok bool) {
 	mine, at := l.join(sku)
 	select {
@@ -67,7 +73,8 @@ func (l *looks) read(ctx context.Context, sku allocator.SKU) (all shardrpc.Gathe
 	}
 }
 
-// join has a SKU in the last look that has not begun, and begins one if there is room.
+// enqueue adds a SKU to the last batch that has not started, and starts a goroutine for it if the limit allows. It
+// returns the batch and the SKU's index in it.
 func (l *looks) join(sku allocator.SKU) (mine *look, at int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -88,7 +95,8 @@ func (l *looks) join(sku allocator.SKU) (mine *look, at int) {
 	return mine, at
 }
 
-// run looks until nobody waits. Whoever has asked may leave meanwhile: others wait for the same look.
+// run fetches batches until the queue is empty. It does not use a caller's context, because the other callers in a
+// batch still need the result if one cancels.
 func (l *looks) run() {
 	for next := l.take(); next != nil; next = l.take() {
 		ctx, cancel := context.WithTimeout(context.Background(), shardrpc.DefaultTimeout)
@@ -98,13 +106,15 @@ func (l *looks) run() {
 	}
 }
 
-// take gives the next look that somebody waits for.
+// nextBatch dequeues the next batch for which a caller still waits. If there is none, it returns nil and counts the
+// calling goroutine as ended.
 func (l *looks) take() *look {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for len(l.waiting) > 0 {
 		next := l.waiting[0]
-		if l.waiting = l.waiting[1:]; next.readers > 0 {
+		l.waiting = l.waiting[1:]
+		if next.readers > 0 {
 			return next
 		}
 	}

@@ -15,11 +15,10 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// TestManyWhoLookShareTheQuestions: whoever comes while shards are being asked waits for the next look, which
-// begins after that and is for all of them.
+// TestCutBatcherSharesReads checks that callers that arrive while the shards are being read share the next batch.
 func TestManyWhoLookShareTheQuestions(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		var asked []int // SKUs of each look
+		var asked []int // The number of SKUs in each batch.
 		var mu sync.Mutex
 		l := &looks{ask: func(ctx context.Context, skus []allocator.SKU) (all []shardrpc.Gathered) {
 			mu.Lock()
@@ -35,7 +34,7 @@ func TestManyWhoLookShareTheQuestions(t *testing.T) {
 		read := func(ctx context.Context, sku allocator.SKU, want bool) {
 			readers.Go(func() {
 				if all, ok := l.read(ctx, sku); ok != want || ok && all.Cut[0].SKU != sku {
-					t.Errorf("of %s came %+v, %v", sku, all, ok)
+					t.Errorf("reading %s returned %+v, %v, want that SKU and %v", sku, all, ok, want)
 				}
 			})
 		}
@@ -52,13 +51,13 @@ func TestManyWhoLookShareTheQuestions(t *testing.T) {
 		readers.Wait()
 		synctest.Wait()
 		if len(asked) != maxLooks+2 || slices.Max(asked) != shardrpc.MaxLook || l.under != 0 || len(l.waiting) != 0 {
-			t.Errorf("looks for %v SKUs; %d are under way", asked, l.under)
+			t.Errorf("the batch sizes are %v with %d still running, want %d batches, at least one full, and none running", asked, l.under, maxLooks+2)
 		}
 	})
 }
 
-// TestNobodyLooksForThoseWhoHaveLeft: while a shard does not answer, what nobody waits for any more must not pile up
-// before those who come later.
+// TestCutBatcherSkipsAbandonedBatches checks that batches without waiting callers are dropped. Otherwise, they
+// would pile up ahead of later callers while a shard does not respond.
 func TestNobodyLooksForThoseWhoHaveLeft(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var asked atomic.Int64
@@ -77,7 +76,7 @@ func TestNobodyLooksForThoseWhoHaveLeft(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
 		if n := asked.Load(); n > maxLooks || l.under != 0 {
-			t.Errorf("%d looks, %d are under way", n, l.under)
+			t.Errorf("%d batches were fetched and %d are running, want at most %d and 0", n, l.under, maxLooks)
 		}
 	})
 }

@@ -15,28 +15,28 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// Members knows which nodes the cluster has and where its replicas shall be, and changes both.
+// Members reads and changes the cluster configuration, which lists the nodes and the placement of replicas.
 type Members interface {
 	Cluster() *clusterconfig.Cluster
 	Change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error)
 }
 
-// changeAgain is the pause before a change without a result is repeated.
+// changeRetryInterval is the pause before a configuration change without a result is retried.
 const changeAgain = 50 * time.Millisecond
 
-// What nodes and replicas wait for, as the kinds of an api.Operation.
+// These constants are the kinds of an api.Operation. Each describes a pending step for a node or a replica.
 const (
-	awaited = "awaited" // the shard has no majority, and the node does not answer
-	fills   = "fills"   // the node gets a replica of the shard, or has one that does not vote yet
-	drops   = "drops"   // its replica is given up
-	leads   = "leads"   // it is to lead the shard
-	leaves  = "leaves"  // it is being removed
-	missing = "missing" // it has lost its data, and no new node has come for it
+	awaited = "awaited" // The shard has no quorum, and the node is unreachable.
+	fills   = "fills"   // The node is receiving a replica, which does not vote yet.
+	drops   = "drops"   // The node's replica is being removed.
+	leads   = "leads"   // The node is about to become the shard's leader.
+	leaves  = "leaves"  // The node is being removed from the cluster.
+	missing = "missing" // The node has lost its data, and no replacement has joined.
 )
 
-// ChangeCluster changes who belongs to the cluster, and where its replicas are. The error is a
-// clusterconfig.RefusedError if that can't work. A change is sent only while shard 0, which decides it, has a
-// leader, so that without one nothing was done.
+// ChangeCluster applies a change to the cluster configuration. It returns a *clusterconfig.RefusedError if the
+// change is not possible. Shard 0 stores the configuration. The change is sent only while that shard has a leader,
+// so an *Unavailable guarantees that nothing was applied.
 func (r *cluster) ChangeCluster(ctx context.Context, change clusterconfig.Change) error {
 	ctx, end, err := r.during(ctx, anyOther)
 	if err != nil {
@@ -46,7 +46,8 @@ func (r *cluster) ChangeCluster(ctx context.Context, change clusterconfig.Change
 	for sent := false; ; {
 		v := r.look(ctx)
 		if v.Shards[0].Leader != nil {
-			if err := spared(r.members.Cluster(), &v, change); err != nil && !sent { // else it may be under way
+			// Once the change has been sent, it may be in progress, and the check no longer applies.
+			if err := spared(r.members.Cluster(), &v, change); err != nil && !sent {
 				return err
 			}
 			sent = true
@@ -57,24 +58,24 @@ func (r *cluster) ChangeCluster(ctx context.Context, change clusterconfig.Change
 		} else if err := r.lost(&v, 0); err != nil && !sent {
 			return err
 		}
-		if sleep.For(ctx, changeAgain) { // shard 0 may be changing its leader, and changes can be repeated
+		if sleep.For(ctx, changeAgain) { // Shard 0 may be electing a leader, and changes are idempotent.
 			continue
 		}
 		if sent {
-			return &UnknownOutcome{} // of shard 0
+			return &UnknownOutcome{} // The zero value names shard 0.
 		}
 		return unavailable(0, shardrpc.ReasonNotLeader, time.Time{})
 	}
 }
 
-// spared refuses to drain, remove or replace a node when those that answer can't do its part, and an upgrade while one
-// does not know the format.
+// checkChangeIsSafe rejects draining, removing or replacing a node if the reachable nodes cannot take over its
+// work. It also rejects an upgrade while any node does not support the new format.
 func spared(c *clusterconfig.Cluster, v *api.Cluster, by clusterconfig.Change) error {
 	if waits := diagnose.AwaitsFormat(v); by.Op == clusterconfig.Upgrade && waits != "" {
 		return clusterconfig.Refuse("%s", waits)
 	}
 	by.Key = ""              // Recording a key does not affect any node.
-	next, _ := c.Changed(by) // if it can't be, the leader of shard 0 says why
+	next, _ := c.Changed(by) // The leader of shard 0 reports why a change is invalid.
 	if next == nil || next == c {
 		return nil
 	}
@@ -85,16 +86,21 @@ func spared(c *clusterconfig.Cluster, v *api.Cluster, by clusterconfig.Change) e
 		why = "start the unreachable nodes first (" + strings.Join(silent, ", ") + ")"
 	}
 	switch by.Op {
-	case clusterconfig.Drain: // it will be stopped
-		has := func(s *api.Shard) bool { return slices.Contains(s.Voters, node) }
-		if lost := shardsThat(v, func(s *api.Shard) bool { return has(s) && diagnose.Spare(&rest, s) < 0 }); lost != nil {
+	case clusterconfig.Drain: // A drained node is about to be stopped.
+		isVoter := func(s *api.Shard) bool { return slices.Contains(s.Voters, node) }
+		losesQuorum := func(s *api.Shard) bool { return isVoter(s) && diagnose.Spare(&rest, s) < 0 }
+		if lost := shardsThat(v, losesQuorum); lost != nil {
 			return clusterconfig.Refuse("without node %s, %s would lose quorum: %s", node, api.ShardList(lost), why)
 		}
-		if lost := shardsThat(v, func(s *api.Shard) bool { return has(s) && heir(next, &rest, s) == "" }); lost != nil {
+		hasNoSuccessor := func(s *api.Shard) bool { return isVoter(s) && heir(next, &rest, s) == "" }
+		if lost := shardsThat(v, hasNoSuccessor); lost != nil {
 			return clusterconfig.Refuse("no other node can lead %s: the other replicas are on drained or unreachable nodes", api.ShardList(lost))
 		}
 	case clusterconfig.Remove, clusterconfig.Replace:
-		if lost := shardsThat(v, func(s *api.Shard) bool { return slices.Contains(c.Hosts[s.Shard], node) && diagnose.Spare(v, s) < 0 }); lost != nil {
+		lacksQuorum := func(s *api.Shard) bool {
+			return slices.Contains(c.Hosts[s.Shard], node) && diagnose.Spare(v, s) < 0
+		}
+		if lost := shardsThat(v, lacksQuorum); lost != nil {
 			return clusterconfig.Refuse("cannot change the replicas of %s without a quorum: %s", api.ShardList(lost), why)
 		}
 		for shard, hosts := range next.Hosts {
@@ -108,7 +114,7 @@ func spared(c *clusterconfig.Cluster, v *api.Cluster, by clusterconfig.Change) e
 	return nil
 }
 
-// shardsThat lists the shards for which is holds.
+// shardsWhere returns the numbers of the shards that match a predicate.
 func shardsThat(v *api.Cluster, is func(*api.Shard) bool) (shards []int) {
 	for i := range v.Shards {
 		if is(&v.Shards[i]) {
@@ -131,7 +137,8 @@ func silentNodes(v *api.Cluster) (silent []string) {
 	return silent
 }
 
-// heir is the host that should lead a shard: the first that answers and is not drained; "": none.
+// preferredLeader returns the node that should lead a shard, which is its first host that is alive and serving. It
+// returns "" if there is none.
 func heir(c *clusterconfig.Cluster, v *api.Cluster, s *api.Shard) string {
 	for _, h := range c.Hosts[s.Shard] {
 		if m, _ := c.Member(shardrpc.NodeID(h)); m.State == clusterconfig.Serving && answers(v, h) {
@@ -141,7 +148,7 @@ func heir(c *clusterconfig.Cluster, v *api.Cluster, s *api.Shard) string {
 	return ""
 }
 
-// Majorities returns an *Unavailable if too many nodes don't answer for all shards to have leaders.
+// CheckQuorums returns an *Unavailable if any shard lacks a quorum because nodes are unreachable.
 func (r *cluster) Majorities(ctx context.Context) error {
 	v, err := r.Cluster(ctx)
 	for i := 0; err == nil && i < len(v.Shards); i++ {
@@ -150,7 +157,8 @@ func (r *cluster) Majorities(ctx context.Context) error {
 	return err
 }
 
-// lost returns an *Unavailable if a shard can't have a leader, because too many nodes don't answer.
+// checkQuorum returns an *Unavailable if the shard lacks a quorum because nodes are unreachable. It also records
+// the outage in the directory.
 func (r *cluster) lost(v *api.Cluster, shard allocator.ShardID) error {
 	silent := silentNodes(v)
 	if len(silent) == 0 || diagnose.Spare(v, &v.Shards[shard]) >= 0 {
@@ -163,11 +171,11 @@ func (r *cluster) lost(v *api.Cluster, shard allocator.ShardID) error {
 	return gone
 }
 
-// Agreed is what the nodes have agreed on, such as their states and the bearer tokens.
+// ClusterConfig returns the replicated cluster configuration, which includes the nodes' states and the API tokens.
 func (r *cluster) Agreed() *clusterconfig.Cluster { return r.members.Cluster() }
 
-// Removal lists what the cluster would have to do if a node were removed, and how many nodes could fail after that.
-// The error is that of the change.
+// PreviewRemoval returns the operations that removing a node would cause, and the failure tolerance afterward. If
+// the removal is not possible, it returns the error that the change would get.
 func (r *cluster) Removal(ctx context.Context, node shardrpc.NodeID) (left api.Operations, err error) {
 	v, err := r.Cluster(ctx)
 	if err != nil {
@@ -194,12 +202,13 @@ func removal(c *clusterconfig.Cluster, v api.Cluster, node shardrpc.NodeID) (lef
 	return left, nil
 }
 
-// Operations lists what the cluster was not done with when it was looked at.
+// PendingOperations returns the steps that the cluster, in the given status, still has to take to match its
+// configuration.
 func (r *cluster) Operations(v *api.Cluster) api.Operations {
 	return operationsOf(r.members.Cluster(), v)
 }
 
-// operationsOf compares what is there with what is wanted.
+// pendingOperations compares the cluster's status with its configuration, and returns the steps that remain.
 func operationsOf(c *clusterconfig.Cluster, v *api.Cluster) api.Operations {
 	all := []api.Operation{}
 	for _, m := range c.Members {
@@ -227,7 +236,7 @@ func shardOperations(c *clusterconfig.Cluster, v *api.Cluster, s *api.Shard) (al
 		}
 	}
 	if len(all) > 0 || len(s.Voters) == 0 {
-		return all // nothing can be done before
+		return all // No other step is possible until the shard has a quorum.
 	}
 	for _, h := range hosts {
 		if !slices.Contains(s.Voters, h) {
@@ -236,7 +245,7 @@ func shardOperations(c *clusterconfig.Cluster, v *api.Cluster, s *api.Shard) (al
 	}
 	for _, voter := range s.Voters {
 		if !slices.Contains(hosts, voter) {
-			node, _, _ := strings.Cut(voter, ".") // of one that was replaced, Raft's name is longer
+			node, _, _ := strings.Cut(voter, ".") // The Raft ID of a replaced node has a suffix.
 			all = append(all, api.Operation{Kind: drops, Node: node, Shard: &s.Shard})
 		}
 	}
@@ -246,7 +255,7 @@ func shardOperations(c *clusterconfig.Cluster, v *api.Cluster, s *api.Shard) (al
 	return all
 }
 
-// percent is how much of the log a node's replica has.
+// catchUpPercent returns the percentage of the committed log that a node's replica has applied.
 func percent(s *api.Shard, node string) *int {
 	part := 0
 	for _, r := range s.Replicas {

@@ -19,19 +19,19 @@ func TestChangeOfTheClusterIsRepeated(t *testing.T) {
 			return r.ChangeCluster(t.Context(), clusterconfig.Change{Op: clusterconfig.Drain, Node: "n1"})
 		}
 		if err := change(&fakeMembers{lose: 2}); err != nil {
-			t.Errorf("a result that was lost twice: %v", err)
+			t.Errorf("a change whose result was lost twice returned %v, want nil", err)
 		}
 		refused := clusterconfig.Refuse("no")
 		if err := change(&fakeMembers{lose: 1, refused: refused}); !errors.Is(err, refused) {
-			t.Errorf("got %v, want a refusal", err)
+			t.Errorf("a rejected change returned %v, want the rejection", err)
 		}
 		if _, unknown := errors.AsType[*UnknownOutcome](change(&fakeMembers{lose: 1e9})); !unknown {
-			t.Error("without any result it is not said to be unknown")
+			t.Error("a change whose results were all lost did not return an *UnknownOutcome")
 		}
 	})
 }
 
-// TestChangeWithoutMajority: without a leader of shard 0 a change is refused at once, and nobody is asked for it.
+// TestChangeWithoutQuorum checks that a change fails immediately, and is not sent, if shard 0 has no quorum.
 func TestChangeWithoutMajority(t *testing.T) {
 	c, members := newFakeCluster(t, 4), new(fakeMembers)
 	r := c.router(t, func(r *Router) { r.members = members })
@@ -40,13 +40,13 @@ func TestChangeWithoutMajority(t *testing.T) {
 	for _, err := range []error{r.ChangeCluster(t.Context(), clusterconfig.Change{Op: clusterconfig.Drain, Node: "n1"}), r.Majorities(t.Context())} {
 		gone, _ := errors.AsType[*Unavailable](err)
 		if gone == nil || gone.Shard != 0 || gone.Since.IsZero() || !slices.Equal(gone.Silent, []string{"n1", "n3"}) || members.asked > 0 {
-			t.Errorf("got %+v, asked %d times", err, members.asked)
+			t.Errorf("got %+v after %d attempts, want an *Unavailable for shard 0 that names n1 and n3, and no attempt", err, members.asked)
 		}
 	}
 }
 
-// TestSparedNodes: a node is drained, removed or replaced only if those that answer can do its part. What has no
-// majority is not done.
+// TestCheckChangeIsSafe checks that a node is drained, removed or replaced only if the reachable nodes can take
+// over its work. Shards without a quorum must be listed as pending operations.
 func TestSparedNodes(t *testing.T) {
 	all := []string{"a", "b", "c", "d"}
 	change := func(op clusterconfig.Op) clusterconfig.Change { return clusterconfig.Change{Op: op, Node: "a"} }
@@ -56,16 +56,16 @@ func TestSparedNodes(t *testing.T) {
 		refused       string
 		left          int
 	}{
-		"all is well":                   {"", "", change(clusterconfig.Drain), "", 0},
-		"it is down itself":             {"a", "", change(clusterconfig.Drain), "", 0},
-		"another one is down":           {"b", "", change(clusterconfig.Drain), "without node a, shards 0-1 would lose quorum: start the unreachable nodes first (b)", 0},
-		"nobody else could lead":        {"", "bc", change(clusterconfig.Drain), "no other node can lead shards 0-1", 0},
-		"its heir is down":              {"d", "", change(clusterconfig.Remove), "node d must receive a replica of shard 0: start the unreachable nodes first (d)", 0},
-		"one of two is down, remove":    {"b", "", change(clusterconfig.Remove), "", 0},
-		"a majority is gone, remove":    {"bc", "", change(clusterconfig.Remove), "cannot change the replicas of shards 0-1 without a quorum: start the unreachable nodes first (b, c)", 4},
-		"a majority is gone, replace":   {"ab", "", change(clusterconfig.Replace), "unreachable nodes first (b)", 4},
-		"it is down, and replaced":      {"a", "", change(clusterconfig.Replace), "", 0},
-		"nobody asks who can be spared": {"bc", "", clusterconfig.Change{Op: clusterconfig.Undrain, Node: "a"}, "", 4},
+		"healthy":                      {"", "", change(clusterconfig.Drain), "", 0},
+		"the drained node is down":     {"a", "", change(clusterconfig.Drain), "", 0},
+		"another one is down":          {"b", "", change(clusterconfig.Drain), "without node a, shards 0-1 would lose quorum: start the unreachable nodes first (b)", 0},
+		"no other node can lead":       {"", "bc", change(clusterconfig.Drain), "no other node can lead shards 0-1", 0},
+		"the replacement host is down": {"d", "", change(clusterconfig.Remove), "node d must receive a replica of shard 0: start the unreachable nodes first (d)", 0},
+		"one of two is down, remove":   {"b", "", change(clusterconfig.Remove), "", 0},
+		"no quorum, remove":            {"bc", "", change(clusterconfig.Remove), "cannot change the replicas of shards 0-1 without a quorum: start the unreachable nodes first (b, c)", 4},
+		"no quorum, replace":           {"ab", "", change(clusterconfig.Replace), "unreachable nodes first (b)", 4},
+		"the replaced node is down":    {"a", "", change(clusterconfig.Replace), "", 0},
+		"undrain needs no check":       {"bc", "", clusterconfig.Change{Op: clusterconfig.Undrain, Node: "a"}, "", 4},
 	} {
 		c := &clusterconfig.Cluster{Replicas: 3, Shards: 2, Hosts: [][]string{{"a", "b", "c"}, {"a", "b", "c"}}}
 		var v api.Cluster
@@ -82,29 +82,30 @@ func TestSparedNodes(t *testing.T) {
 			v.Shards = append(v.Shards, api.Shard{Shard: shard, Voters: c.Hosts[shard], Leader: &leader})
 		}
 		if err := spared(c, &v, row.change); (err == nil) != (row.refused == "") || err != nil && !strings.Contains(err.Error(), row.refused) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: the check returned %v, want an error with %q (none if empty)", name, err, row.refused)
 		}
 		if left := operationsOf(c, &v).Operations; len(left) != row.left || row.left > 0 && left[0].Kind != awaited {
-			t.Errorf("%s: not done: %+v", name, left)
+			t.Errorf("%s: the pending operations are %+v, want %d that await a node", name, left, row.left)
 		}
 	}
 }
 
-// TestEarlyUpgrade: an upgrade is refused with the names of the nodes that keep the cluster from it.
+// TestEarlyUpgrade checks that a premature upgrade is rejected with the names of the nodes that block it.
 func TestEarlyUpgrade(t *testing.T) {
 	c := &clusterconfig.Cluster{Format: 4}
 	v := api.Cluster{Format: 4, Nodes: []api.Node{{ID: "a", Alive: true, Format: 5}, {ID: "b", Alive: true, Format: 4}, {ID: "c", Format: 5}}}
 	upgrade := clusterconfig.Change{Op: clusterconfig.Upgrade, Format: 5}
 	if err := spared(c, &v, upgrade); err == nil || !strings.Contains(err.Error(), "waiting for b; c, which is unreachable") {
-		t.Error(err)
+		t.Errorf("the check returned %v, want an error that names b and c", err)
 	}
 	v.Nodes[1].Format, v.Nodes[2].Alive = 5, true
 	if err := spared(c, &v, upgrade); err != nil {
-		t.Error(err)
+		t.Errorf("with all nodes upgraded, the check returned %v, want nil", err)
 	}
 }
 
-// TestRemoval: who asks what a removal would do hears who gets the replicas, and how many nodes could fail after it.
+// TestPreviewRemoval checks that the preview shows which node gets the replicas, and the failure tolerance
+// afterward.
 func TestRemoval(t *testing.T) {
 	c, leader := &clusterconfig.Cluster{Replicas: 3, Shards: 1, Hosts: [][]string{{"a", "b", "c"}}}, "a"
 	v := api.Cluster{Shards: []api.Shard{{Voters: c.Hosts[0], Leader: &leader}}}
@@ -118,11 +119,11 @@ func TestRemoval(t *testing.T) {
 		moves = append(moves, o.Kind+" "+o.Node)
 	}
 	if err != nil || !slices.Equal(moves, []string{"leaves b", "fills d", "drops b"}) || *left.FailureTolerance != 1 {
-		t.Errorf("%v, %v, %+v", err, moves, left)
+		t.Errorf("the preview returned the error %v and the steps %v in %+v, want d to replace b with a failure tolerance of 1", err, moves, left)
 	}
 	c.Members = c.Members[:3]
 	_, err = removal(c, v, "b")
 	if refused, _ := errors.AsType[*clusterconfig.RefusedError](err); refused == nil {
-		t.Errorf("the last three: %v", err)
+		t.Errorf("removing one of the last three nodes returned %v, want a rejection", err)
 	}
 }

@@ -2,7 +2,7 @@ package router
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Metrics are a router's metrics.
+// Metrics holds the Prometheus metrics of a router.
 type Metrics struct {
 	inFlight prometheus.Gauge
 	rounds   prometheus.Counter
@@ -13,7 +13,7 @@ type Metrics struct {
 	replays   prometheus.Counter
 }
 
-// NewMetrics creates the metrics and registers them. It panics if r has them already.
+// NewMetrics creates the metrics and registers them with r. It panics if they are already registered.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{

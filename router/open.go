@@ -13,23 +13,24 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// OpenQuery chooses open reservations. All but Limit may be left out.
+// ReservationQuery selects reservations, by default only open ones. All fields except Limit are optional.
 type OpenQuery struct {
 	SKU       string
 	BuyerID   string
-	Key       string // Idempotency-Key of the request; with the BuyerID that it had
+	Key       string // The request's idempotency key. BuyerID must be the one sent with it.
 	Reference string
-	Sold      bool                // also those that were sold
-	Ended     bool                // also those that ended in any way
-	Preorders allocator.Preorders // of those that were sold, only these
-	Spelling  allocator.Spelling  // of BuyerID and Reference
-	Age       time.Duration       // made at least so long ago
-	Cursor    string              // of the page before
+	Sold      bool                // Include confirmed reservations.
+	Ended     bool                // Include reservations that have ended in any way.
+	Preorders allocator.Preorders // Restrict confirmed reservations to these pre-orders.
+	Spelling  allocator.Spelling  // How BuyerID and Reference are compared.
+	Age       time.Duration       // Select only reservations that are at least this old.
+	Cursor    string              // The cursor from the previous page.
 	Limit     int
 }
 
-// OpenReservations lists the open reservations that a query chooses, the oldest first, and gives the cursor
-// of the next page; "" on the last. Of a key it asks one shard, otherwise all.
+// SearchReservations returns the reservations that match a query, the oldest first, and the cursor of the next
+// page. The cursor is empty after the last page. A query by key reads only the key's home shard, and other queries
+// read all active shards.
 func (r *stock) OpenReservations(ctx context.Context, ask OpenQuery) (found []allocator.Reservation, next string, err error) {
 	after, err := decodePlaces(ask.Cursor, r.shards)
 	if err == nil && (ask.Sold || ask.Ended) {
@@ -47,18 +48,26 @@ func (r *stock) OpenReservations(ctx context.Context, ask OpenQuery) (found []al
 	}
 	defer end()
 	filter := allocator.OpenFilter{
-		SKU: allocator.SKU(ask.SKU), BuyerID: ask.BuyerID, Buyer: r.hash.buyer(ask.BuyerID), Reference: ask.Reference, Sold: ask.Sold, Ended: ask.Ended,
-		Preorders: ask.Preorders, Spelling: ask.Spelling,
+		SKU:       allocator.SKU(ask.SKU),
+		BuyerID:   ask.BuyerID,
+		Buyer:     r.hash.buyer(ask.BuyerID),
+		Reference: ask.Reference,
+		Sold:      ask.Sold,
+		Ended:     ask.Ended,
+		Preorders: ask.Preorders,
+		Spelling:  ask.Spelling,
 	}
 	if ask.Age > 0 {
 		filter.Before = allocator.Millis(r.now().Add(-ask.Age).UnixMilli())
 	}
 	if ask.Key != "" {
 		filter.Key = r.hash.key(domainIdempotency, ask.BuyerID, ask.Key)
-		filter.BuyerID, filter.Buyer = "", allocator.Buyer{} // it may be another one by now
+		filter.BuyerID, filter.Buyer = "", allocator.Buyer{} // The reservation may have another buyer by now.
 	}
 	ask.Limit = min(ask.Limit, shardrpc.MaxOpenPerRequest-1)
-	if found, err = r.openIn(ctx, r.homesOf(&ask), filter, after, ask.Limit+1); err != nil {
+	// One extra result shows whether there is another page.
+	found, err = r.openIn(ctx, r.homesOf(&ask), filter, after, ask.Limit+1)
+	if err != nil {
 		return nil, "", asUnavailable(err)
 	}
 	slices.SortFunc(found, func(a, b allocator.Reservation) int {
@@ -74,13 +83,14 @@ func (r *stock) OpenReservations(ctx context.Context, ask OpenQuery) (found []al
 	return found, next, nil
 }
 
-// homesOf lists the shards that may have decided what is asked for. What a buyer has who logged in late is at the home
-// of its key.
+// shardsToSearch returns the shards that can have matches for a query. A query by buyer needs all active shards,
+// because a reservation that got its buyer later stays on the home shard of its key.
 func (r *stock) homesOf(ask *OpenQuery) (homes []allocator.ShardID) {
 	if ask.Key != "" {
-		homes = append(homes, r.homeOf(cmp.Or(ask.BuyerID, ask.Key), r.hash.key(domainIdempotency, ask.BuyerID, ask.Key), r.hash.buyer(ask.BuyerID)))
+		key := r.hash.key(domainIdempotency, ask.BuyerID, ask.Key)
+		homes = append(homes, r.homeOf(cmp.Or(ask.BuyerID, ask.Key), key, r.hash.buyer(ask.BuyerID)))
 		if r.isSplit() && homes[0] != 0 {
-			homes = append(homes, 0) // what was decided there before
+			homes = append(homes, 0) // Shard 0 has the reservations from before the split.
 		}
 		return homes
 	}
@@ -90,9 +100,11 @@ func (r *stock) homesOf(ask *OpenQuery) (homes []allocator.ShardID) {
 	return homes
 }
 
-// openIn asks shards for their first reservations: for one more than a page has, so that it shows whether there
-// is another page.
-func (r *stock) openIn(ctx context.Context, shards []allocator.ShardID, f allocator.OpenFilter, after []uint64, limit int) ([]allocator.Reservation, error) {
+// searchShards returns up to limit matching reservations from each shard. after holds, for each shard, the sequence
+// number after which to start.
+func (r *stock) openIn(
+	ctx context.Context, shards []allocator.ShardID, f allocator.OpenFilter, after []uint64, limit int,
+) ([]allocator.Reservation, error) {
 	answers := make([][]allocator.Reservation, len(shards))
 	err := InParallel(fillParallel, len(shards), func(i int) error {
 		f := f
@@ -104,7 +116,7 @@ func (r *stock) openIn(ctx context.Context, shards []allocator.ShardID, f alloca
 	return slices.Concat(answers...), err
 }
 
-// encodePlaces makes a cursor from the last reservation shown of each shard.
+// encodeSearchCursor encodes the sequence number of the last reservation that was returned from each shard.
 func encodePlaces(after []uint64) string {
 	var raw []byte
 	for _, seq := range after {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestOpenReservations pages through what is held, and finds it by buyer, key and age.
+// TestSearchReservations pages through open reservations, and searches by buyer, key and age.
 func TestOpenReservations(t *testing.T) {
 	c := newFakeCluster(t, 3)
 	r := c.router(t)
@@ -32,7 +32,7 @@ func TestOpenReservations(t *testing.T) {
 		ask.Cursor = next
 	}
 	if len(seen) != 9 || pages != 3 {
-		t.Errorf("%d reservations on %d pages", len(seen), pages)
+		t.Errorf("got %d reservations on %d pages, want 9 on 3", len(seen), pages)
 	}
 	for name, c := range map[string]struct {
 		ask  OpenQuery
@@ -46,10 +46,10 @@ func TestOpenReservations(t *testing.T) {
 	} {
 		c.ask.SKU, c.ask.Limit = "a", 10
 		if page, _, err := r.OpenReservations(t.Context(), c.ask); err != nil || len(page) != c.want {
-			t.Errorf("by %s: %d, %v", name, len(page), err)
+			t.Errorf("the search by %s found %d reservations (error %v), want %d", name, len(page), err, c.want)
 		}
 	}
 	if _, _, err := r.OpenReservations(t.Context(), OpenQuery{SKU: "a", Limit: 1, Cursor: "?"}); err == nil {
-		t.Error("a cursor that is none")
+		t.Error("an invalid cursor was accepted, want an error")
 	}
 }

@@ -8,19 +8,20 @@ import (
 	"stockade/router/api"
 )
 
-// FillDefaults makes a policy what it is once it is stored, so that it can be compared with one that is.
+// FillDefaults sets the omitted fields of a policy to their defaults, so that it can be compared with a stored
+// policy.
 func FillDefaults(want *api.PatchSKURequest) {
 	want.PolicyRequest = api.PolicyRequest(Policy(new(policyOf(want))))
 }
 
-// Difference is the merge patch that makes one policy of another; "": they are the same.
+// PolicyDiff returns the JSON merge patch that turns one policy into another. It returns "" if they are equal.
 func Difference(from, to *api.PatchSKURequest) api.MergePatch {
 	if reflect.DeepEqual(from, to) {
 		return ""
 	}
 	var before, after map[string]json.RawMessage
 	for policy, into := range map[*api.PatchSKURequest]*map[string]json.RawMessage{from: &before, to: &after} {
-		text, _ := json.Marshal(policy) // it can be written, and read
+		text, _ := json.Marshal(policy) // A policy can always be encoded and decoded.
 		_ = json.Unmarshal(text, into)
 	}
 	for name, was := range before {

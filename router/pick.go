@@ -9,25 +9,26 @@ import (
 	"stockade/router/api"
 )
 
-// The best cart that may be possible, by what refusals have told.
+// This file plans the best cart that is still possible, given the rejections so far.
 
-// pick is a line of a cart.
+// cartLine is a line of a cart, together with the units that the current plan takes from each of its SKUs.
 type pick struct {
 	api.Line
-	places []place // in the order of any_of; one for an ordinary line
+	places []place // The SKUs in the order of any_of. An ordinary line has one.
 }
 
-// place is a SKU that a line may take.
+// candidate is a SKU from which a line may take units.
 type place struct {
 	sku   string
-	takes int64 // in the cart that is tried now
+	takes int64 // The units that the current plan takes.
 }
 
-// supply is what is known of a SKU that was refused.
+// knownStock holds the upper bounds that rejections have revealed for a SKU.
 type supply struct {
-	there, sale int64              // the cart can have at most so many from stock, and at all
-	has         allocator.Quantity // by the refusal
-	closed      bool               // it is not for sale
+	there  int64              // The most units that the cart can get without a backorder.
+	sale   int64              // The most units that the cart can get, including backorders.
+	has    allocator.Quantity // The available units that the last rejection reported.
+	closed bool               // The SKU is unknown, paused or outside its sale window.
 }
 
 func newPick(l api.Line) pick {
@@ -42,13 +43,13 @@ func newPick(l api.Line) pick {
 	return p
 }
 
-// open reports whether the line leaves something open.
+// isFlexible reports whether the line has alternative SKUs or accepts fewer units than it requests.
 func (p *pick) open() bool { return len(p.places) > 1 || p.AtLeast != 0 }
 
-// least is how many units it must get.
+// minUnits returns the smallest quantity that the line accepts.
 func (p *pick) least() int64 { return cmp.Or(p.AtLeast, p.Quantity) }
 
-// only has the line take units of one place.
+// takeOnly plans to take the given units from candidate i, and none from the others.
 func (p *pick) only(i int, units int64) {
 	for j := range p.places {
 		p.places[j].takes = 0
@@ -56,12 +57,13 @@ func (p *pick) only(i int, units int64) {
 	p.places[i].takes = units
 }
 
-// needs are the SKUs that a refusal of a place may name: that itself, and its components.
+// requiredSKUs returns the SKUs that can cause the rejection of a candidate: the SKU itself, and its components if
+// it is a bundle.
 func (c *choice) needs(sku string) []api.Component {
 	return append([]api.Component{{SKU: sku, Quantity: 1}}, c.parts[sku]...)
 }
 
-// asks is how many units of a SKU the cart takes.
+// requestedUnits returns the total units of a SKU in the current plan, including those in bundles.
 func (c *choice) asks(sku string) (units int64) {
 	for i := range c.picks {
 		for _, at := range c.picks[i].places {
@@ -73,7 +75,8 @@ func (c *choice) asks(sku string) (units int64) {
 	return units
 }
 
-// learn takes in a refusal. A change asks only for what it does not hold, so what counts is how many units lacked.
+// recordRejection lowers the known bounds of the rejected SKU. A change requests only the units that it does not
+// hold yet, so the bound is derived from the number of missing units and not from the available ones.
 func (c *choice) learn(no *Refusal) {
 	sku := string(no.SKU)
 	asked := c.asks(sku)
@@ -87,9 +90,11 @@ func (c *choice) learn(no *Refusal) {
 		s.there = most
 	case allocator.CodeInsufficientStock:
 		s.sale = most
-	default: // a change keeps what it holds
+	// The SKU is not for sale, but a change can keep the units that it already holds.
+	default:
 		s.sale, s.closed = 0, true
-		if i := slices.IndexFunc(no.Reservation.Lines, func(l allocator.Line) bool { return l.SKU == no.SKU }); i >= 0 && c.holds {
+		i := slices.IndexFunc(no.Reservation.Lines, func(l allocator.Line) bool { return l.SKU == no.SKU })
+		if i >= 0 && c.holds {
 			s.sale = min(asked-1, int64(no.Reservation.Lines[i].Quantity))
 		}
 	}
@@ -97,7 +102,8 @@ func (c *choice) learn(no *Refusal) {
 	c.known[sku] = s
 }
 
-// room is how many more units of a place the cart may get, up to a number: from stock, or also ahead of it.
+// obtainableUnits returns how many more units of a candidate the cart may be able to get, up to limit. It counts
+// backordered units only if backorder is true.
 func (c *choice) room(at *place, most int64, ahead bool) int64 {
 	for _, need := range c.needs(at.sku) {
 		if s, known := c.known[need.SKU]; known {
@@ -110,8 +116,9 @@ func (c *choice) room(at *place, most int64, ahead bool) int64 {
 	return most
 }
 
-// fill has a line take up to some units, and returns how many. The best is everything from the stock of one place. A split line goes on with
-// the stock of all places, and then with what they sell ahead. Others take the place that sells the most.
+// fillLine plans up to wanted units for a line, and returns the number planned. It prefers the first candidate that
+// has all units in stock. Otherwise, a split line takes the stock of all candidates and then their backorders. Any
+// other line takes the candidate that can supply the most units.
 func (c *choice) fill(p *pick, wants int64) (got int64) {
 	p.only(0, 0)
 	best := 0
@@ -132,14 +139,18 @@ func (c *choice) fill(p *pick, wants int64) (got int64) {
 	for _, ahead := range [...]bool{false, true} {
 		for i := range p.places {
 			more := c.room(&p.places[i], wants-got, ahead)
-			p.places[i].takes, got = p.places[i].takes+more, got+more
+			p.places[i].takes += more
+			got += more
 		}
 	}
 	return got
 }
 
-// plan chooses the cart: first the least that each line needs, of those without a choice before the others, and then the rest. It
-// returns a line that can't be filled, which then asks for the first of its SKUs that only lacked units.
+// planCart plans the next attempt. It first gives each line its minimum, fixed lines before flexible ones, and then
+// tops up the lines with at_least.
+//
+// It returns the first line that cannot be filled, or nil. Such a line is planned with its first candidate that is
+// merely out of stock, or else with its last candidate.
 func (c *choice) plan() (unfilled *pick) {
 	for i := range c.picks {
 		c.picks[i].only(0, 0)
@@ -163,18 +174,22 @@ func (c *choice) plan() (unfilled *pick) {
 	return unfilled
 }
 
-// supplyOf sums up the refusals of a place and its components; false: there was none.
+// candidateStock combines the rejections of a candidate and its components. It returns false if none of them was
+// rejected as unavailable.
 func (c *choice) supplyOf(at place) (all supply, refused bool) {
 	all.has = math.MaxInt64
 	for _, need := range c.needs(at.sku) {
 		if s, known := c.known[need.SKU]; known && s.sale != math.MaxInt64 {
-			all.has, all.closed, refused = min(all.has, s.has/allocator.Quantity(need.Quantity)), all.closed || s.closed, true
+			all.has = min(all.has, s.has/allocator.Quantity(need.Quantity))
+			all.closed = all.closed || s.closed
+			refused = true
 		}
 	}
 	return all, refused
 }
 
-// short lists the places of a line that only lacked units.
+// outOfStockCandidates returns the indexes of a line's candidates that are on sale but were rejected for
+// insufficient stock.
 func (c *choice) short(p *pick) (all []int) {
 	for i, at := range p.places {
 		if s, refused := c.supplyOf(at); refused && !s.closed {

@@ -10,7 +10,8 @@ import (
 	"stockade/router/api"
 )
 
-// TestLinesInParts: what a line gets of three places, by what they have in stock and sell ahead.
+// TestSplitAndPartialLines checks what a line gets from three locations, depending on their stock and backorder
+// limits.
 func TestLinesInParts(t *testing.T) {
 	for _, tc := range []struct {
 		stock, ahead [3]int64
@@ -35,23 +36,26 @@ func TestLinesInParts(t *testing.T) {
 			}
 			l := anyOf(tc.wants, "a", "b", "c")
 			l.Split, l.AtLeast = tc.split, tc.least
-			for range 2 { // a repetition gets the same
+			for range 2 { // A retry must get the same result.
 				res, err := r.Reserve(t.Context(), cart("k", l))
 				got := fmt.Sprint(res.Reservation.Lines, res.Reservation.Backordered)
 				if no, refused := errors.AsType[*Refusal](err); refused && no.Code == allocator.CodeInsufficientStock {
 					got = fmt.Sprint(no.Shortages)
 				}
 				if got != tc.want {
-					t.Errorf("%d shards, %+v: %s, %v", shards, tc, got, err)
+					t.Errorf("with %d shards and %+v, got %s (error %v), want %s", shards, tc, got, err, tc.want)
 				}
 			}
 		}
 	}
 }
 
-// TestLinesThatShareUnits: places and lines that need the same SKU get together what there is of it.
+// TestLinesThatShareUnits checks that candidates and lines that need the same SKU share its available units.
 func TestLinesThatShareUnits(t *testing.T) {
-	some := func(l api.Line) api.Line { l.AtLeast, l.Split = 1, l.AnyOf != nil; return l }
+	some := func(l api.Line) api.Line {
+		l.AtLeast, l.Split = 1, l.AnyOf != nil
+		return l
+	}
 	for want, lines := range map[string][]api.Line{
 		"[{box 3} {h 2} {m 1}]":             {some(anyOf(4, "set-h", "set-m"))},
 		"[{box 3} {h 1} {m 2}]":             {some(api.Line{SKU: "set-m", Quantity: 5}), {SKU: "set-h", Quantity: 1}},
@@ -67,12 +71,13 @@ func TestLinesThatShareUnits(t *testing.T) {
 		}
 		res, err := r.Reserve(t.Context(), cart("k", lines...))
 		if want = strings.TrimSpace(want); fmt.Sprint(res.Reservation.Lines) != want && fmt.Sprint(err) != want {
-			t.Errorf("%v, %v; want %s", res.Reservation.Lines, err, want)
+			t.Errorf("Reserve returned %v, %v, want %s", res.Reservation.Lines, err, want)
 		}
 	}
 }
 
-// TestSplitChangeKeepsWhatIsPaused: a place that sells no more does not take back what the cart holds.
+// TestSplitChangeKeepsPausedUnits checks that a change keeps the units that it holds of a location that is now
+// paused.
 func TestSplitChangeKeepsWhatIsPaused(t *testing.T) {
 	r := newFakeCluster(t, 1).newest(t)
 	put(t, r, "h", 3)
@@ -85,11 +90,11 @@ func TestSplitChangeKeepsWhatIsPaused(t *testing.T) {
 	}
 	res, err := r.act(t.Context(), id, api.Action{Op: api.ActionChange, IdempotencyKey: "c", Lines: []api.Line{l}})
 	if got := fmt.Sprint(res.Reservation.Lines); got != "[{h 3} {m 2}]" {
-		t.Errorf("it holds %s, %v", got, err)
+		t.Errorf("the changed reservation has %s (error %v), want 3 of h and 2 of m", got, err)
 	}
 }
 
-// TestAsManyBundlesAsThereAre: the scarcest component decides.
+// TestAtLeastWithBundle checks that the scarcest component determines how many bundles a line with at_least gets.
 func TestAsManyBundlesAsThereAre(t *testing.T) {
 	r := newFakeCluster(t, 2).newest(t)
 	put(t, r, "lamp", 4)
@@ -98,10 +103,10 @@ func TestAsManyBundlesAsThereAre(t *testing.T) {
 	req := one("set", 5, "k")
 	req.AtLeast = 1
 	if got := fmt.Sprint(reserve(t, r, req).Reservation.Lines); got != "[{bulb 4} {lamp 2}]" {
-		t.Errorf("it holds %s", got)
+		t.Errorf("the reservation has %s, want 4 of bulb and 2 of lamp", got)
 	}
 	req.AtLeast = 3
 	if _, err := r.Reserve(t.Context(), req); !refusedWith(err, allocator.CodeKeyReused) {
-		t.Errorf("the same key for at least three: %v", err)
+		t.Errorf("the same key with another at_least returned %v, want CodeKeyReused", err)
 	}
 }

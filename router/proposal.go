@@ -11,55 +11,58 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// proposal is a request for a shard, from its encoding to its answer.
+// proposal tracks a command from its submission to a shard until the request is complete.
 type proposal struct {
 	shardrpc.Proposal
-	wait time.Duration    // how long it may wait for units
-	cart bool             // a reservation that was asked for with lines
-	want []allocator.Line // of a reservation that any shard may decide: levels of these choose the next one's shard
+	wait time.Duration // How long the request may wait for units.
+	cart bool          // The reserve request used the lines field instead of sku and quantity.
+	// The lines whose levels can route later requests. It is set only if any shard may process the request.
+	want []allocator.Line
 
-	choice *choice                // what its lines leave open; nil: nothing
-	may    func(sku string) error // see WithParts; nil: everything
+	choice *choice                // It is nil unless the cart has flexible lines or bundles.
+	may    func(sku string) error // See WithComponentCheck. If it is nil, all SKUs are allowed.
 
 	r      *core
-	places places                        // given back with the answer
-	done   func(allocator.Result, error) // called by whoever sets over
-	over   atomic.Bool                   // it has its answer, or its client has left
+	places places                        // They are released when the request completes.
+	done   func(allocator.Result, error) // The goroutine that sets finished calls it.
+	over   atomic.Bool                   // The request has its result, or its client has disconnected.
 }
 
-// Pending is a request that waits for its shard. The zero value is a request that has ended already.
+// Pending is a handle for a request that awaits its shard's response. The zero value is a request that has already
+// ended.
 type Pending struct{ proposal *proposal }
 
-// Abandon ends the request at once with an unknown outcome, because its client has left. No further attempt is made,
-// because the client may learn the outcome otherwise. Abandon does nothing if the request has ended.
+// Abandon ends the request immediately with an unknown outcome, because its client has disconnected. No further
+// attempt is sent, because the client may learn the outcome through another router. Abandon does nothing if the
+// request has ended.
 func (pending Pending) Abandon() {
 	if p := pending.proposal; p != nil && p.over.CompareAndSwap(false, true) {
 		p.end(allocator.Result{}, &UnknownOutcome{Shard: p.Shard, Reason: shardrpc.ReasonDeadline})
 	}
 }
 
-// AbandonIfCanceled calls Abandon if ctx was canceled. At its deadline a request ends by itself, with a better reason.
+// AbandonIfCanceled calls Abandon if ctx was canceled. It ignores an expired deadline, at which the request ends by
+// itself with a more precise reason.
 func (pending Pending) AbandonIfCanceled(ctx context.Context) {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		pending.Abandon()
 	}
 }
 
-// commandRoom fits most commands.
+// commandBufferSize is an initial buffer size that fits most encoded commands.
 const commandRoom = 256
 
 func encode(command allocator.Command) []byte {
 	return command.AppendTo(make([]byte, 0, commandRoom))
 }
 
-// newProposal makes one for a command.
 func newProposal(shard allocator.ShardID, command allocator.Command) *proposal {
 	return &proposal{Proposal: shardrpc.Proposal{Shard: shard, Command: encode(command)}}
 }
 
-// ask admits a proposal and sends it. done is called exactly once, on any goroutine, possibly before ask
-// returns; it must not block. The deadline of ctx is the proposal's. If ctx is canceled later, the caller must
-// abandon the request.
+// submit admits a proposal and sends it. It calls done exactly once, on any goroutine, possibly before it returns.
+// done must not block. The proposal gets the deadline of ctx. If ctx is canceled later, the caller must abandon the
+// request.
 func (r *core) ask(ctx context.Context, of rank, p *proposal, done func(allocator.Result, error)) Pending {
 	p.places.add(p.wait)
 	if err := r.enter(ctx, of, p.places); err != nil {
@@ -82,20 +85,25 @@ func (r *core) askAndWait(ctx context.Context, of rank, p *proposal) (allocator.
 	return outcome.Result, outcome.Err
 }
 
-// prepare completes a proposal, which must be sent then.
+// prepare sets the deadline and the callbacks of an admitted proposal. The caller must then send it.
 func (p *proposal) prepare(ctx context.Context, r *core, done func(allocator.Result, error)) {
 	p.r, p.done = r, done
 	p.may, _ = ctx.Value(partsKey{}).(func(string) error)
-	p.Abandoned, p.Done, p.Span = &p.over, p.answered, trace.From(ctx)
+	p.Abandoned = &p.over
+	p.Done = p.answered
+	p.Span = trace.From(ctx)
 	p.Deadline, p.WaitUntil = times(ctx, time.Now(), p.wait)
 	if p.choice != nil {
-		p.choice.until, p.WaitUntil = p.WaitUntil, time.Time{}
+		// A cart search waits only after it has tried all candidates.
+		p.choice.until = p.WaitUntil
+		p.WaitUntil = time.Time{}
 	}
 	if p.wait > 0 {
 		r.waiting.open.Add(1)
 	}
 }
 
+// onResponse handles a shard's response. It either sends another attempt or completes the request.
 func (p *proposal) answered(resp shardrpc.Response) {
 	if p.goesOn(resp) {
 		return
@@ -122,7 +130,8 @@ func (p *proposal) answered(resp shardrpc.Response) {
 	p.end(res, err)
 }
 
-// closes ends the wait for an answer; false: the client has left.
+// claimCompletion marks the request as finished. It returns false if the client has already abandoned it.
+// Otherwise, the caller must call complete.
 func (p *proposal) closes() bool {
 	if p.wait > 0 {
 		p.r.waiting.open.Add(-1)
@@ -130,13 +139,14 @@ func (p *proposal) closes() bool {
 	return p.over.CompareAndSwap(false, true)
 }
 
-// fails ends the request without another answer of its shard.
+// fail completes the request with an error that did not come from the shard's response.
 func (p *proposal) fails(err error) {
 	if p.closes() {
 		p.end(allocator.Result{}, err)
 	}
 }
 
+// complete releases the request's permits and passes the result to its callback.
 func (p *proposal) end(res allocator.Result, err error) {
 	p.r.leave(p.places)
 	p.done(res, err)

@@ -17,24 +17,26 @@ import (
 	"stockade/router/api"
 )
 
-// A purchase token is handed out when a visitor is let in, and lets that visitor reserve one SKU once. It
-// is the idempotency key of the reservation, so the record that answers retries also keeps it from being
-// used again, and no router has to store or look up anything. Its signature covers the SKU and the buyer,
-// who must be those of the reservation.
+// A purchase token is issued when a waiting room admits a visitor, and lets that visitor reserve one SKU once. The
+// token is the reservation's idempotency key. The record that replays retries therefore also prevents a second use,
+// and routers need no storage for tokens. The signature covers the SKU and the buyer, which must match the
+// reservation.
 //
-//	pt_ and in base64url:
-//	0   issued     6 bytes, milliseconds, big-endian
-//	6   random     8 bytes
-//	14  signature  16 bytes, the beginning of an HMAC-SHA-256
+// A token is "pt_" followed by these bytes in base64url:
+//
+//	offset  field      content
+//	0       issued     6 bytes, milliseconds, big-endian
+//	6       random     8 bytes
+//	14      signature  16 bytes, a truncated HMAC-SHA-256
 const (
 	purchasePrefix = "pt_"
 	purchaseSigned = 14
 	purchaseLen    = purchaseSigned + 16
 )
 
-// PurchaseTokenAsync makes a token for one reservation of a SKU by a buyer, if any. It works like
-// AvailabilityAsync. Refusal, when the token could sell nothing before it ends: CodeSKUNotFound,
-// CodeSaleNotOpen, CodeInsufficientStock.
+// PurchaseTokenAsync issues a token for one reservation of a SKU, bound to a buyer if the request names one. It
+// reads the availability as AvailabilityAsync does. If the token could not be used before it expires, the request
+// is rejected with CodeSKUNotFound, CodeSaleNotOpen or CodeInsufficientStock.
 func (r *stock) PurchaseTokenAsync(ctx context.Context, req *api.PurchaseTokenRequest, done func(api.PurchaseToken, error)) {
 	r.AvailabilityAsync(ctx, req.SKU, false, func(a api.Availability, err error) {
 		issued := r.now()
@@ -46,11 +48,13 @@ func (r *stock) PurchaseTokenAsync(ctx context.Context, req *api.PurchaseTokenRe
 			done(api.PurchaseToken{}, err)
 			return
 		}
-		done(api.PurchaseToken{Token: r.hash.purchases.issue(issued, allocator.SKU(req.SKU), req.BuyerID), ExpiresAt: ends}, nil)
+		token := r.hash.purchases.issue(issued, allocator.SKU(req.SKU), req.BuyerID)
+		done(api.PurchaseToken{Token: token, ExpiresAt: ends}, nil)
 	})
 }
 
-// hopeless says why nothing can be reserved until some time, whatever happens.
+// checkCanSellBefore returns a *Rejection if the SKU cannot be reserved before the given time, because its sale is
+// closed or it is sold out with no reserved units that could come back.
 func hopeless(a *api.Availability, until api.Time) error {
 	refusal := Refusal{SKU: allocator.SKU(a.SKU)}
 	switch {
@@ -64,13 +68,14 @@ func hopeless(a *api.Availability, until api.Time) error {
 	return &refusal
 }
 
-// purchaseLife is how long a purchase token is good for. A shard forgets a reservation no sooner than one
-// retention after the token was issued. The last third of it is for clocks that differ: even then no token
-// is good when its reservation is forgotten.
+// purchaseTokenTTL returns how long a purchase token is valid. A shard purges a reservation no sooner than one
+// retention period after the token was issued. The last third of that period is a margin for clock skew, so that a
+// token never outlives the record of its use.
 func purchaseLife(retention time.Duration) time.Duration { return retention / 3 * 2 }
 
-// redeem checks the purchase token of a reservation, if its key looks like one. One that has ended is an
-// ordinary key: the shard may still have the answer that its client missed.
+// applyPurchaseToken verifies a reservation's key if it looks like a purchase token, and sets the command's token
+// fields. An expired token counts as an ordinary key, because the shard may still have a result that the client
+// missed.
 func (r *core) redeem(cmd *allocator.Reserve, key string) error {
 	if !strings.HasPrefix(key, purchasePrefix) {
 		return nil
@@ -84,16 +89,16 @@ func (r *core) redeem(cmd *allocator.Reserve, key string) error {
 	return nil
 }
 
-// purchases signs purchase tokens. It is safe for concurrent use.
+// purchaseTokenSigner issues and verifies purchase tokens. It is safe for concurrent use.
 type purchases struct {
-	macs sync.Pool     // of hash.Hash
-	life time.Duration // of tokens
+	macs sync.Pool     // It holds hash.Hash values with the signing key.
+	life time.Duration // How long a token is valid.
 }
 
 func newPurchases(secret [16]byte) *purchases {
 	key, err := hkdf.Key(sha256.New, secret[:], nil, "stockade purchase tokens", sha256.Size)
 	if err != nil {
-		panic(err) // only for keys that are too long
+		panic(err) // hkdf.Key fails only if the requested key is too long.
 	}
 	return &purchases{macs: sync.Pool{New: func() any { return hmac.New(sha256.New, key) }}}
 }
@@ -101,12 +106,12 @@ func newPurchases(secret [16]byte) *purchases {
 func (p *purchases) issue(at time.Time, sku allocator.SKU, buyerID string) string {
 	var b [purchaseLen]byte
 	binary.BigEndian.PutUint64(b[:8], uint64(at.UnixMilli())<<16)
-	_, _ = rand.Read(b[6:purchaseSigned]) // it never fails
+	_, _ = rand.Read(b[6:purchaseSigned]) // crypto/rand never fails.
 	p.sign(&b, sku, buyerID)
 	return purchasePrefix + base64.RawURLEncoding.EncodeToString(b[:])
 }
 
-// sign fills in the signature.
+// sign computes the signature of a token and writes it into b.
 func (p *purchases) sign(b *[purchaseLen]byte, sku allocator.SKU, buyerID string) {
 	var room [hashRoom]byte
 	mac := p.macs.Get().(hash.Hash)
@@ -116,7 +121,8 @@ func (p *purchases) sign(b *[purchaseLen]byte, sku allocator.SKU, buyerID string
 	copy(b[purchaseSigned:], mac.Sum(room[:0]))
 }
 
-// verify tells when a token was issued; false: it is forged, or for another SKU or buyer.
+// verify returns the time at which a token was issued. It returns false if the token is forged, or is for another
+// SKU or buyer.
 func (p *purchases) verify(token string, sku allocator.SKU, buyerID string) (issued time.Time, ok bool) {
 	given, err := base64.RawURLEncoding.Strict().DecodeString(token[len(purchasePrefix):])
 	if err != nil || len(given) != purchaseLen {

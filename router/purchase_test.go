@@ -9,8 +9,8 @@ import (
 	"stockade/router/api"
 )
 
-// tokenShop is a cluster with the SKU "a", which is sold only with tokens, and its router, whose clock
-// the test sets.
+// newTokenCluster returns a cluster with the SKU "a", which requires purchase tokens, and a router whose clock the
+// test sets through now.
 func tokenShop(t *testing.T) (c *fakeCluster, r *Router, now *time.Time) {
 	c = newFakeCluster(t, 8)
 	at := time.UnixMilli(int64(c.Now))
@@ -23,12 +23,12 @@ func purchaseToken(t *testing.T, r *Router, sku, buyer string) string {
 	t.Helper()
 	got, err := r.PurchaseToken(t.Context(), sku, buyer)
 	if err != nil || len(got.Token) > 128 || got.ExpiresAt != api.TimeOf(r.now().Add(10*time.Minute)) {
-		t.Fatalf("got %+v, %v", got, err)
+		t.Fatalf("PurchaseToken returned %+v, %v, want a token of at most 128 bytes that expires in 10 minutes", got, err)
 	}
 	return got.Token
 }
 
-// TestPurchaseTokens covers what tokens sell, and what they don't: once each, for their SKU and buyer.
+// TestPurchaseTokens checks that a token can be used only once, and only for its SKU and buyer.
 func TestPurchaseTokens(t *testing.T) {
 	c, r, _ := tokenShop(t)
 	put(t, r, "b", 100)
@@ -36,7 +36,7 @@ func TestPurchaseTokens(t *testing.T) {
 	first := reserve(t, r, one("a", 1, nobodys))
 	reserve(t, r, by("ann", one("a", 2, anns)))
 	if again := reserve(t, c.router(t), one("a", 1, nobodys)); again.Reservation.ID != first.Reservation.ID {
-		t.Error("a token was used twice")
+		t.Error("a token created a second reservation, want a replay of the first")
 	}
 	commands, reserved := c.Commands(), c.Reserved("a")
 	forged := []byte(purchaseToken(t, r, "a", ""))
@@ -50,47 +50,50 @@ func TestPurchaseTokens(t *testing.T) {
 		"of another cluster": one("a", 1, purchaseToken(t, c.withSecret(t, [16]byte{9}, func(other *Router) { other.now = r.now }), "a", "")),
 	} {
 		if _, err := r.Reserve(t.Context(), req); !refusedWith(err, allocator.CodeTokenRequired) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Reserve returned %v, want CodeTokenRequired", name, err)
 		}
 	}
 	if c.Commands() != commands {
-		t.Error("a shard was asked about bad tokens")
+		t.Error("a request with an invalid token reached a shard, want the router to reject it")
 	}
 	for name, req := range map[string]api.ReserveBatchItem{"without a key": one("a", 1, ""), "with a key": one("a", 1, "k")} {
 		if _, err := r.Reserve(t.Context(), req); !refusedWith(err, allocator.CodeTokenRequired) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Reserve returned %v, want CodeTokenRequired", name, err)
 		}
 	}
 	if _, err := r.Reserve(t.Context(), one("a", 3, nobodys)); !refusedWith(err, allocator.CodeKeyReused) {
-		t.Errorf("the same token for more units: %v", err)
+		t.Errorf("the same token for more units returned %v, want CodeKeyReused", err)
 	}
 	if got := c.Reserved("a"); got != reserved {
-		t.Errorf("%d units are reserved, not %d", got, reserved)
+		t.Errorf("%d units are reserved, want %d", got, reserved)
 	}
-	reserve(t, r, one("b", 1, purchaseToken(t, r, "b", ""))) // which needs none
+	reserve(t, r, one("b", 1, purchaseToken(t, r, "b", ""))) // A token also works for a SKU that needs none.
 }
 
-// TestPurchaseTokensEnd: after its time a token sells nothing, but its client still learns what it did.
+// TestPurchaseTokenExpiry checks that an expired token cannot reserve, but still replays its earlier result.
 func TestPurchaseTokensEnd(t *testing.T) {
 	c, r, now := tokenShop(t)
 	used, late := purchaseToken(t, r, "a", ""), purchaseToken(t, r, "a", "")
 	first := reserve(t, r, one("a", 1, used))
-	pass := func(d time.Duration) { *now = now.Add(d); c.Pass(allocator.Millis(d.Milliseconds())) }
+	pass := func(d time.Duration) {
+		*now = now.Add(d)
+		c.Pass(allocator.Millis(d.Milliseconds()))
+	}
 	pass(10 * time.Minute)
 	if again := reserve(t, r, one("a", 1, used)); !again.Replayed || again.Reservation.ID != first.Reservation.ID {
-		t.Errorf("a retry after the token's end: %+v", again)
+		t.Errorf("a retry after the token expired returned %+v, want a replay", again)
 	}
 	if _, err := r.Reserve(t.Context(), one("a", 1, late)); !refusedWith(err, allocator.CodeTokenRequired) {
-		t.Errorf("a token that has ended: %v", err)
+		t.Errorf("an expired token returned %v, want CodeTokenRequired", err)
 	}
 	pass(6 * time.Minute)
-	*now = now.Add(-12 * time.Minute) // a router whose clock is wrong
+	*now = now.Add(-12 * time.Minute) // The router's clock is now wrong.
 	if _, err := r.Reserve(t.Context(), one("a", 1, late)); !refusedWith(err, allocator.CodeKeyExpired) {
-		t.Errorf("a token from before the retention: %v", err)
+		t.Errorf("a token older than the retention period returned %v, want CodeKeyExpired", err)
 	}
 }
 
-// TestNoTokenForNothing covers the SKUs that a token could not sell before it ends.
+// TestNoTokenForUnsellableSKU covers the SKUs that cannot be reserved before a token would expire.
 func TestNoTokenForNothing(t *testing.T) {
 	_, r, now := tokenShop(t)
 	at := func(after time.Duration) api.Time { return api.TimeOf(now.Add(after)) }
@@ -104,21 +107,21 @@ func TestNoTokenForNothing(t *testing.T) {
 		"nothing": allocator.CodeSKUNotFound, "sold-out": allocator.CodeInsufficientStock, "ended": allocator.CodeSaleNotOpen, "tomorrow": allocator.CodeSaleNotOpen,
 	} {
 		if got, err := r.PurchaseToken(t.Context(), sku, ""); !refusedWith(err, want) {
-			t.Errorf("%s: %+v, %v", sku, got, err)
+			t.Errorf("a token request for %s returned %+v, %v, want %v", sku, got, err, want)
 		}
 	}
 	purchaseToken(t, r, "soon", "")
-	purchaseToken(t, r, "held", "") // its unit may come back
+	purchaseToken(t, r, "held", "") // The reserved unit may become available again.
 }
 
-// BenchmarkForgedToken is what a request with a bad token costs, in a router without a cluster.
+// BenchmarkForgedToken measures how long a router takes to reject a request with an invalid token.
 func BenchmarkForgedToken(b *testing.B) {
 	r := reservations{&core{shards: 1, inUse: 1, selling: func() int { return 1 }, hash: newHasher(testSecret), now: time.Now}}
 	req := one("a", 1, purchasePrefix+strings.Repeat("A", 40))
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := r.reserve(&req); err == nil {
-			b.Fatal("it was taken")
+			b.Fatal("the forged token was accepted, want an error")
 		}
 	}
 }

@@ -15,17 +15,16 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// reservations are the operations that make reservations and act on them.
+// reservationOps implements the operations that create reservations and act on them.
 type reservations struct{ *core }
 
-// Outcome is what became of a request of a batch. Err is what a single request would return.
+// BatchOutcome is the outcome of one item of a batch. Err is the error that the item would get as a single request.
 type Outcome struct {
 	allocator.Result
 	Err error
 }
 
-// ReserveAsync holds units. It can be refused with every code for reservations in
-// package allocator.
+// ReserveAsync reserves units. It can be rejected with any of the reservation codes of package allocator.
 func (r *reservations) ReserveAsync(ctx context.Context, req *api.ReserveBatchItem, done func(allocator.Result, error)) Pending {
 	p, err := r.reserve(req)
 	if err != nil {
@@ -36,8 +35,8 @@ func (r *reservations) ReserveAsync(ctx context.Context, req *api.ReserveBatchIt
 	return r.ask(ctx, aReservation, p, done)
 }
 
-// reserve encodes a request and determines its home shard. The error is an
-// *Invalid, or a *Refusal that needs no shard.
+// reserveProposal encodes a reserve request and chooses its home shard. It returns an *Invalid, an *Unavailable if
+// the request needs a newer format, or a *Rejection that the router can decide by itself.
 func (r *reservations) reserve(req *api.ReserveBatchItem) (*proposal, error) {
 	asked := req.Lines
 	if req.AtLeast != 0 {
@@ -50,13 +49,18 @@ func (r *reservations) reserve(req *api.ReserveBatchItem) (*proposal, error) {
 	if len(lines) == 0 {
 		lines = []allocator.Line{{SKU: allocator.SKU(req.SKU), Quantity: allocator.Quantity(req.Quantity)}}
 	}
-	cmd := allocator.Reserve{TTL: allocator.Millis(req.TTLSeconds) * 1000, BuyerID: req.BuyerID, Reference: req.Reference, Lines: lines}
+	cmd := allocator.Reserve{
+		TTL:       allocator.Millis(req.TTLSeconds) * 1000,
+		BuyerID:   req.BuyerID,
+		Reference: req.Reference,
+		Lines:     lines,
+	}
 	if choice != nil {
 		cmd.Choice, cmd.InStock = true, choice.there(lines)
 	}
 	p := &proposal{wait: time.Duration(req.WaitMS) * time.Millisecond, cart: len(req.Lines) > 0, choice: choice}
 	p.Unkeyed = req.IdempotencyKey == ""
-	if p.Unkeyed && req.BuyerID == "" { // any shard may decide
+	if p.Unkeyed && req.BuyerID == "" { // Any shard may process the request.
 		if p.wait == 0 && choice == nil {
 			if err := r.refuseByLevels(&cmd); err != nil {
 				return nil, err
@@ -70,7 +74,8 @@ func (r *reservations) reserve(req *api.ReserveBatchItem) (*proposal, error) {
 		return nil, err
 	}
 	cmd.Buyer = r.hash.buyer(req.BuyerID)
-	// A new field comes last, and only when it is set: retries across an upgrade must look the same.
+	// Append any further field at the end, and only when it is set. A retry must keep its fingerprint across an
+	// upgrade.
 	cmd.Body = r.hash.fingerprint(newBody(domainIdempotency).
 		text(cmd.BuyerID).text(cmd.Reference).number(int64(cmd.TTL)).lines(cmd.Lines).choice(choice))
 	p.Shard = r.home(req, &cmd)
@@ -79,9 +84,10 @@ func (r *reservations) reserve(req *api.ReserveBatchItem) (*proposal, error) {
 	return p, nil
 }
 
-// home is the shard that decides a request. It depends on the buyer, so that all
-// purchases of one buyer meet; else on the key, so that retries meet; else it is
-// any shard, preferably one with the units.
+// chooseHomeShard returns the shard that processes a reserve request. The buyer determines it, so that all
+// purchases of a buyer reach one shard. Without a buyer, the key determines it, so that retries reach one shard.
+// Without either, a shard that has the units is preferred. After a split, the command's random key is then adjusted
+// to map to that shard.
 func (r *reservations) home(req *api.ReserveBatchItem, cmd *allocator.Reserve) allocator.ShardID {
 	if key := cmp.Or(req.BuyerID, req.IdempotencyKey); key != "" {
 		return r.homeOf(key, cmd.Key, cmd.Buyer)
@@ -95,11 +101,12 @@ func (r *reservations) home(req *api.ReserveBatchItem, cmd *allocator.Reserve) a
 	return r.homeOf(string(cmd.Key[:]), cmd.Key, cmd.Buyer)
 }
 
-// isSplit reports whether more shards sell than at first.
+// isSplit reports whether more shards are active than when the cluster was created.
 func (r *core) isSplit() bool { return r.selling() != r.inUse }
 
-// homeOf is the home of a buyer, or else of a key: as text, and as commands have them. Since a split it follows from
-// these alone, because shards compute it too.
+// homeShardOf returns the home shard of a buyer, or of a key if there is no buyer. routingKey is that buyer ID or
+// key as the client sent it. After a split, the home depends only on the hashes key and buyer, because shards must
+// be able to compute it from a command.
 func (r *core) homeOf(text string, key allocator.Key, buyer allocator.Buyer) allocator.ShardID {
 	if r.isSplit() {
 		return allocator.Home(key, buyer, r.selling())
@@ -107,13 +114,13 @@ func (r *core) homeOf(text string, key allocator.Key, buyer allocator.Buyer) all
 	return r.hash.home(text, r.inUse)
 }
 
-// Reservation reads a reservation. The result includes every change that was answered before this call.
-// Refusal: CodeReservationNotFound.
+// Reservation reads a reservation linearizably. It can be rejected with CodeReservationNotFound.
 func (r *reservations) Reservation(ctx context.Context, id string) (res allocator.Reservation, err error) {
 	return r.read(ctx, id, false)
 }
 
-// Sale is Reservation also for what was sold, when its record is gone: then little more than the lines is known.
+// ReservationOrReceipt is like Reservation, but also finds a confirmed reservation after its retention period. The
+// receipt that remains then has little more than the lines.
 func (r *reservations) Sale(ctx context.Context, id string) (res allocator.Reservation, err error) {
 	return r.read(ctx, id, true)
 }
@@ -138,8 +145,8 @@ func (r *reservations) read(ctx context.Context, id string, late bool) (res allo
 	return res, asUnavailable(err)
 }
 
-// parseID reads the ID of a reservation. It has a checksum: the error is an UnknownID, or the refusal of one
-// that no shard of this cluster has made.
+// parseID parses a reservation ID. It returns an UnknownID if the text or its checksum is invalid, and a *Rejection
+// if the ID names a shard that does not exist.
 func (r *core) parseID(text string) (allocator.ReservationID, error) {
 	id, err := r.ids.Parse(text)
 	switch {
@@ -151,16 +158,24 @@ func (r *core) parseID(text string) (allocator.ReservationID, error) {
 	return id, nil
 }
 
-// Document is the document of a reservation.
+// ReservationDocument converts a reservation to its API representation.
 func Document(ids allocator.IDMark, r *allocator.Reservation) api.Reservation {
 	view := api.Reservation{
-		ID: ids.Format(r.ID), Status: api.Status(r.Status.String()), Lines: make([]api.Line, len(r.Lines)), BuyerID: r.BuyerID, Reference: r.Reference,
-		CreatedAt: api.Time(r.Created), ExpiresAt: api.Time(r.Expires), EndedAt: api.Time(r.Ended),
+		ID:        ids.Format(r.ID),
+		Status:    api.Status(r.Status.String()),
+		Lines:     make([]api.Line, len(r.Lines)),
+		BuyerID:   r.BuyerID,
+		Reference: r.Reference,
+		CreatedAt: api.Time(r.Created),
+		ExpiresAt: api.Time(r.Expires),
+		EndedAt:   api.Time(r.Ended),
 	}
 	for i, l := range r.Lines {
 		view.Lines[i] = api.Line{SKU: string(l.SKU), Quantity: int64(l.Quantity)}
 	}
-	view.Revision, view.Place, view.ReadyAt = int64(r.Revision), int64(r.Place), api.Time(r.ReadyAt())
+	view.Revision = int64(r.Revision)
+	view.Place = int64(r.Place)
+	view.ReadyAt = api.Time(r.ReadyAt())
 	for _, l := range r.Shipped {
 		view.Shipped = append(view.Shipped, api.Line{SKU: string(l.SKU), Quantity: int64(l.Quantity)})
 	}
@@ -176,7 +191,8 @@ func Document(ids allocator.IDMark, r *allocator.Reservation) api.Reservation {
 	return view
 }
 
-// cart reads the lines that a request wants to hold, and what they leave open.
+// parseCart converts the lines of a request to the lines of its first attempt. It also returns a cart search if any
+// line is flexible.
 func (r *core) cart(lines []api.Line) ([]allocator.Line, *choice, error) {
 	if len(lines) > 0 && !slices.ContainsFunc(lines, func(l api.Line) bool { return l.Quantity > 0 }) {
 		return nil, nil, invalid(api.FieldAt("/lines", "must have at least one line with a quantity above 0"))
@@ -197,19 +213,22 @@ func (r *core) cart(lines []api.Line) ([]allocator.Line, *choice, error) {
 	return merged, c, err
 }
 
-// mergeLines adds up the lines of each SKU and sorts them, as commands require. Lines without units, which somebody has taken
-// out of the cart, are left out. The error is an *Invalid.
+// mergeLines sums up the lines of each SKU and sorts them, as commands require. It drops lines with a quantity of
+// 0, which a buyer has removed from the cart. It returns an *Invalid if a sum exceeds the maximum quantity.
 func mergeLines(lines []api.Line) ([]allocator.Line, error) {
 	merged := make([]allocator.Line, 0, len(lines))
 	for _, l := range lines {
 		if l.Quantity == 0 {
 			continue
 		}
-		at, found := slices.BinarySearchFunc(merged, l.SKU, func(m allocator.Line, sku string) int { return strings.Compare(string(m.SKU), sku) })
+		at, found := slices.BinarySearchFunc(merged, l.SKU, func(m allocator.Line, sku string) int {
+			return strings.Compare(string(m.SKU), sku)
+		})
 		if !found {
 			merged = slices.Insert(merged, at, allocator.Line{SKU: allocator.SKU(l.SKU)})
 		}
-		if merged[at].Quantity += allocator.Quantity(l.Quantity); merged[at].Quantity > allocator.MaxQuantity {
+		merged[at].Quantity += allocator.Quantity(l.Quantity)
+		if merged[at].Quantity > allocator.MaxQuantity {
 			return nil, invalid(api.FieldAt("/lines", fmt.Sprintf("must have at most %d units of SKU %s in total", allocator.MaxQuantity, l.SKU)))
 		}
 	}

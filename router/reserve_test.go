@@ -13,11 +13,12 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
 
-// refusedWith reports whether err is a refusal with a code.
+// isRejectedWith reports whether err is a rejection with the given code.
 func refusedWith(err error, code allocator.Code) bool {
 	var r *Refusal
 	return errors.As(err, &r) && r.Code == code
@@ -34,14 +35,14 @@ func TestReserve(t *testing.T) {
 	res := got.Reservation
 	if got.Replayed || res.Status != allocator.StatusReserved || res.BuyerID != "buyer" || res.Reference != "ref" ||
 		res.Expires-res.Created != 60_000 || fmt.Sprint(res.Lines) != "[{a 1} {b 5}]" {
-		t.Errorf("got %+v", got)
+		t.Errorf("Reserve returned %+v, want a new reservation of 1 a and 5 b with the request's buyer, reference and TTL", got)
 	}
 	again, err := r.Reservation(t.Context(), r.IDs().Format(res.ID))
 	if err != nil || fmt.Sprint(again) != fmt.Sprint(res) {
-		t.Errorf("looked up: %+v (%v)", again, err)
+		t.Errorf("Reservation returned %+v, %v, want %+v", again, err, res)
 	}
 	if c.Reserved("a") != 1 || c.Reserved("b") != 5 {
-		t.Errorf("%d and %d units are reserved", c.Reserved("a"), c.Reserved("b"))
+		t.Errorf("%d units of a and %d of b are reserved, want 1 and 5", c.Reserved("a"), c.Reserved("b"))
 	}
 }
 
@@ -52,18 +53,18 @@ func TestSameKeyThroughTwoRouters(t *testing.T) {
 	first := reserve(t, r1, one("a", 1, "k"))
 	second := reserve(t, r2, one("a", 1, "k"))
 	if first.Replayed || !second.Replayed || first.Reservation.ID != second.Reservation.ID || c.Reserved("a") != 1 {
-		t.Errorf("first %+v, second %+v", first, second)
+		t.Errorf("the routers returned %+v and %+v, want one reservation and its replay", first, second)
 	}
 	if _, err := r2.Reserve(t.Context(), one("a", 2, "k")); !refusedWith(err, allocator.CodeKeyReused) {
-		t.Errorf("another body under the same key: %v", err)
+		t.Errorf("a different request with the same key returned %v, want CodeKeyReused", err)
 	}
 	other := one("a", 1, "k")
 	other.BuyerID = "somebody"
 	if got := reserve(t, r2, other); got.Replayed {
-		t.Error("the key of nobody answered for a buyer")
+		t.Error("a buyer's request replayed a request without a buyer, want keys to be scoped to the buyer")
 	}
 	if a, b := reserve(t, r1, one("a", 1, "")), reserve(t, r1, one("a", 1, "")); a.Reservation.ID == b.Reservation.ID {
-		t.Error("two requests without keys became one")
+		t.Error("two requests without keys got the same reservation, want two")
 	}
 }
 
@@ -84,7 +85,7 @@ func TestPurchasesOfABuyerMeet(t *testing.T) {
 		}
 	}
 	if taken != 3 {
-		t.Errorf("the buyer got %d, the limit is 3", taken)
+		t.Errorf("the buyer got %d units, want the limit of 3", taken)
 	}
 }
 
@@ -95,7 +96,7 @@ func TestOldKeysAreRefused(t *testing.T) {
 	old := fmt.Sprintf("%012x", int64(c.Now)-3600_000)
 	_, err := r.Reserve(t.Context(), one("a", 1, old[:8]+"-"+old[8:]+"-7abc-8def-0123456789ab"))
 	if !refusedWith(err, allocator.CodeKeyExpired) {
-		t.Errorf("got %v", err)
+		t.Errorf("a key that is an hour old returned %v, want CodeKeyExpired", err)
 	}
 }
 
@@ -107,18 +108,18 @@ func TestRefusalsExplainThemselves(t *testing.T) {
 	var refusal *Refusal
 	if !errors.As(err, &refusal) || refusal.Code != allocator.CodeInsufficientStock || refusal.SKU != "a" ||
 		refusal.Requested != 5 || refusal.Available != 3 {
-		t.Errorf("got %+v", err)
+		t.Errorf("Reserve returned %+v, want CodeInsufficientStock with 5 units of a requested and 3 available", err)
 	}
 	if _, err := r.Reserve(t.Context(), one("nothing", 1, "k")); !refusedWith(err, allocator.CodeSKUNotFound) {
-		t.Errorf("no such SKU: %v", err)
+		t.Errorf("reserving an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }
 
-// TestUnknownOutcomesAreAskedAgain: with the same command, so that units are
-// taken once whether or not the first attempt was applied.
+// TestUnknownOutcomesAreRetried checks that the router retries with the same command, so that units are reserved
+// once whether or not the first attempt was applied.
 func TestUnknownOutcomesAreAskedAgain(t *testing.T) {
 	for name, faults := range map[string][]fakeshards.Fault{
-		"answer lost":   {fakeshards.LostAnswer},
+		"response lost": {fakeshards.LostAnswer},
 		"request lost":  {fakeshards.LostRequest},
 		"several times": {fakeshards.LostAnswer, fakeshards.LostRequest, fakeshards.LostAnswer},
 	} {
@@ -130,7 +131,7 @@ func TestUnknownOutcomesAreAskedAgain(t *testing.T) {
 			reserve(t, r, one("a", 1, key))
 		}
 		if got := c.Reserved("a"); got != 2 {
-			t.Errorf("%s: %d units are reserved for two requests", name, got)
+			t.Errorf("%s: %d units are reserved for two requests, want 2", name, got)
 		}
 	}
 }
@@ -163,7 +164,7 @@ func TestUnknownIsSaid(t *testing.T) {
 		_, err := r.Reserve(t.Context(), one("a", 1, "k"))
 		var unknown *UnknownOutcome
 		if !errors.As(err, &unknown) || unknown.Shard != r.hash.home("k", 4) || unknown.Reason != shardrpc.ReasonLeadershipLost {
-			t.Errorf("got %v", err)
+			t.Errorf("Reserve returned %v, want an *UnknownOutcome for the home shard with ReasonLeadershipLost", err)
 		}
 		if d := time.Since(began); d < shardrpc.DefaultTimeout || d > shardrpc.DefaultTimeout+50*time.Millisecond {
 			t.Errorf("took %v without a deadline of its own, want the default", d)
@@ -184,14 +185,14 @@ func TestNoLeaderIsSaidWithinTheDeadline(t *testing.T) {
 		_, err := r.Reserve(ctx, one("a", 1, "k"))
 		var u *Unavailable
 		if !errors.As(err, &u) || u.Shard != home || !u.Since.Equal(began) || u.Local {
-			t.Errorf("got %+v", err)
+			t.Errorf("Reserve returned %+v, want an *Unavailable for the home shard with the start of the outage", err)
 		}
 		if d := time.Since(began); d > 320*time.Millisecond {
-			t.Errorf("took %v", d)
+			t.Errorf("Reserve took %v, want at most 320ms", d)
 		}
 		c.SetDown(c.Leader(home), false)
 		if got := reserve(t, r, one("a", 1, "k")); got.Replayed || c.Reserved("a") != 1 {
-			t.Errorf("afterwards: %+v", got)
+			t.Errorf("after the outage, Reserve returned %+v, want a new reservation of one unit", got)
 		}
 	})
 }
@@ -204,7 +205,7 @@ func TestShardOverloadIsPassedOnAtOnce(t *testing.T) {
 	_, err := r.Reserve(t.Context(), one("a", 1, "k"))
 	var u *Unavailable
 	if !errors.As(err, &u) || u.Reason != shardrpc.ReasonOverloaded || u.Local {
-		t.Errorf("got %v", err)
+		t.Errorf("Reserve returned %v, want the shard's overload error", err)
 	}
 }
 
@@ -222,7 +223,7 @@ func TestRouterBoundsWhatIsInFlight(t *testing.T) {
 		_, err := r.Reserve(t.Context(), one("a", 1, "too many"))
 		var u *Unavailable
 		if !errors.As(err, &u) || u.Reason != shardrpc.ReasonOverloaded || !u.Local {
-			t.Errorf("got %v", err)
+			t.Errorf("a request above the limit returned %v, want a local overload error", err)
 		}
 		c.Misbehave(nil)
 		c.Release()
@@ -231,8 +232,8 @@ func TestRouterBoundsWhatIsInFlight(t *testing.T) {
 	})
 }
 
-// TestReadsAreRefusedFirst under overload, then reservations, and confirmations
-// and the like last.
+// TestReadsAreRejectedFirst checks the order of rejections under overload: reads, then reservations, then
+// confirmations and other operations.
 func TestReadsAreRefusedFirst(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
@@ -251,22 +252,25 @@ func TestReadsAreRefusedFirst(t *testing.T) {
 			var u *Unavailable
 			return errors.As(err, &u) && u.Local && u.Reason == shardrpc.ReasonOverloaded
 		}
-		read := func() bool { _, err := r.Availability(t.Context(), "a", false); return refused(err) }
+		read := func() bool {
+			_, err := r.Availability(t.Context(), "a", false)
+			return refused(err)
+		}
 		occupy(7, "x")
 		if read() {
-			t.Error("a read is refused although less than half of the places are taken")
+			t.Error("a read was rejected with less than half of the permits taken, want it admitted")
 		}
 		occupy(1, "y")
 		if !read() {
-			t.Error("a read takes a place that reservations may need")
+			t.Error("a read was admitted with half of the permits taken, want it rejected")
 		}
 		occupy(6, "z")
 		if _, err := r.Reserve(t.Context(), one("a", 1, "too many")); !refused(err) {
-			t.Errorf("a reservation takes a place that confirmations may need: %v", err)
+			t.Errorf("with 14 of 16 permits taken, Reserve returned %v, want a local overload error", err)
 		}
 		wait.Go(func() {
 			if _, err := r.Confirm(t.Context(), id); err != nil {
-				t.Errorf("a confirmation: %v", err)
+				t.Errorf("with 14 of 16 permits taken, Confirm returned %v, want nil", err)
 			}
 		})
 		synctest.Wait()
@@ -284,25 +288,29 @@ func TestLateWorkIsNotSent(t *testing.T) {
 	_, err := r.Reserve(ctx, one("a", 1, "k"))
 	var u *Unavailable
 	if !errors.As(err, &u) || u.Reason != shardrpc.ReasonDeadline || !u.Local {
-		t.Errorf("got %v", err)
+		t.Errorf("Reserve after the deadline returned %v, want a local deadline error", err)
 	}
 	if _, err := r.ReserveBatch(ctx, []api.ReserveBatchItem{one("a", 1, "k")}); !errors.As(err, &u) {
-		t.Errorf("in a batch: %v", err)
+		t.Errorf("ReserveBatch after the deadline returned %v, want an *Unavailable", err)
 	}
 	if n := c.Commands(); n != 0 {
-		t.Errorf("%d commands were sent", n)
+		t.Errorf("%d commands were sent, want 0", n)
 	}
 }
 
-// TestNothingIsTakenTwice is a small history check: many clients retry through
-// two routers, which lose answers, until each has a definite one. The answers
-// must match the state machines.
+// TestRetriesNeverReserveTwice lets many clients retry through two routers while responses are lost, until each has
+// a definite result. The results must match the ledgers.
 func TestNothingIsTakenTwice(t *testing.T) {
 	c := newFakeCluster(t, 8)
 	routers := []*Router{c.router(t), c.router(t)}
 	put(t, routers[0], "a", 100)
-	rng := rand.New(rand.NewPCG(1, 2))
-	c.Misbehave(func(*shardrpc.Proposal) fakeshards.Fault { // called under the cluster's lock
+	seed, ok := testseed.FromEnv(t)
+	if !ok {
+		seed = 1
+	}
+	t.Logf("%s=%d", testseed.Env, seed)
+	rng := rand.New(rand.NewPCG(seed, 2))
+	c.Misbehave(func(*shardrpc.Proposal) fakeshards.Fault { // The cluster's lock guards rng.
 		return []fakeshards.Fault{fakeshards.Fine, fakeshards.Fine, fakeshards.LostAnswer, fakeshards.LostRequest, fakeshards.Overload}[rng.IntN(5)]
 	})
 	var mu sync.Mutex
@@ -332,11 +340,11 @@ func TestNothingIsTakenTwice(t *testing.T) {
 	}
 	wait.Wait()
 	if len(ids) != 100 || refused != 50 || c.Reserved("a") != 100 {
-		t.Errorf("%d reservations, %d refusals, %d units reserved", len(ids), refused, c.Reserved("a"))
+		t.Errorf("got %d reservations, %d rejections and %d reserved units, want 100, 50 and 100", len(ids), refused, c.Reserved("a"))
 	}
 	c.Misbehave(nil)
 	if s, err := routers[0].Stock(t.Context(), "a", true); err != nil || !s.Balance().Balanced || s.Cut.Reserved() != 100 {
-		t.Errorf("%+v (%v)", s, err)
+		t.Errorf("Stock returned %+v, %v, want it balanced with 100 reserved units", s, err)
 	}
 }
 

@@ -21,11 +21,12 @@ type SalesRequest struct {
 	IfVersion uint64 // The version that the sales state must have, or 0 for any version.
 }
 
-// SetSales stops all sales, or resumes them: in the cluster's record, and then in the log of each shard that sells. It names the shards
-// that did not answer in time, whose leaders take it from the record before they decide anything. It is idempotent.
+// SetSales stops or resumes all sales. It is idempotent. It records the change in the cluster configuration, and
+// then in the log of each active shard. The result lists the shards that did not respond in time. Their leaders
+// apply the change from the configuration before they process any request.
 //
-// The end of ctx abandons the request only until the change is recorded. A client that has disconnected may have sent
-// the opposite request since then.
+// The end of ctx abandons the request only until the change is recorded. A client that has disconnected may have
+// sent the opposite request since then.
 func (r *cluster) SetSales(ctx context.Context, req SalesRequest) (s api.Sales, err error) {
 	if err := r.knows(format.Facts); err != nil {
 		return s, err
@@ -52,13 +53,14 @@ func (r *cluster) SetSales(ctx context.Context, req SalesRequest) (s api.Sales, 
 		}
 		return nil
 	})
-	if slices.Sort(s.PendingShards); s.PendingShards == nil {
+	slices.Sort(s.PendingShards)
+	if s.PendingShards == nil {
 		s.EffectiveAt = api.TimeOf(r.now())
 	}
 	return s, nil
 }
 
-// SalesOf tells whether a cluster sells.
+// SalesState returns whether all sales are stopped in a cluster configuration, since when and by whom.
 func SalesOf(c *clusterconfig.Cluster) api.Sales {
 	sales := api.Sales{Stopped: c.Sales.Turn.Stopped(), Since: api.TimeOf(c.Sales.Since), By: c.Sales.By}
 	if c.Format >= format.Rules {
@@ -67,7 +69,8 @@ func SalesOf(c *clusterconfig.Cluster) api.Sales {
 	return sales
 }
 
-// SetReturnsFor sets how long units can be returned, whatever the nodes' settings say, and tells what that forgets. With look it only tells.
+// SetReturnWindow sets the return window, overriding the nodes' settings. The result includes the number of sales
+// that the change purges. With dryRun, it only computes the result.
 func (r *cluster) SetReturnsFor(ctx context.Context, span time.Duration, key string, look bool) (s api.ReturnsFor, err error) {
 	if err := r.knows(format.Facts); err != nil {
 		return s, err
@@ -79,17 +82,20 @@ func (r *cluster) SetReturnsFor(ctx context.Context, span time.Duration, key str
 	s = api.ReturnsFor{Seconds: int64(span / time.Second), WasSeconds: r.look(bounded).ReturnsForSeconds}
 	for shard := 0; shard < r.selling() && err == nil; shard++ {
 		var a shardrpc.OpenAnswer
-		a, err = r.dispatch.Open(bounded, shardrpc.OpenRequest{Shard: allocator.ShardID(shard), SoldBefore: allocator.Millis(r.now().Add(-span).UnixMilli())})
+		soldBefore := allocator.Millis(r.now().Add(-span).UnixMilli())
+		a, err = r.dispatch.Open(bounded, shardrpc.OpenRequest{Shard: allocator.ShardID(shard), SoldBefore: soldBefore})
 		s.Forgets += a.Sales
 	}
-	if end(); err != nil || look {
+	end()
+	if err != nil || look {
 		return s, asUnavailable(err)
 	}
 	keep := allocator.Millis(span.Milliseconds())
 	if err := r.ChangeCluster(ctx, clusterconfig.Change{Op: clusterconfig.SetReturns, Returns: keep, Key: key}); err != nil {
 		return s, err
 	}
-	// Leaders never lower it by themselves, and one that has not heard of the change raises it again.
+	// Leaders never shorten the window by themselves, so each shard needs a command. A leader that has not seen the
+	// configuration change yet raises the window again, which the check below detects.
 	err = InParallel(r.shards, r.shards, func(shard int) error {
 		_, err := r.propose(ctx, allocator.ShardID(shard), &allocator.KeepReceipts{For: min(keep, allocator.MaxReturnsFor-1)})
 		return err

@@ -8,8 +8,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// maxShipSoldInFlight limits the ShipSold commands that a node proposes to one shard at the same time, and so what
-// the node contributes to one log entry. Each command visits the unshipped sales of its SKU, and the shard applies
+// maxShipSoldInFlight limits the ShipSold commands that a node proposes to one shard at the same time, and thereby
+// the node's share of one log entry. Each command visits the unshipped sales of its SKU, and the shard applies
 // nothing else meanwhile.
 const maxShipSoldInFlight = 64
 

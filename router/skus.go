@@ -13,21 +13,27 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// skus are the operations that change SKUs, their counts and their sales.
+// skuOps implements the operations that change SKUs, their policies and their stock.
 type skus struct {
 	*core
-	versions *looks          // see takeEffect
-	reading  []chan struct{} // by anchor, with a place for each read under way
+	versions *looks          // It batches the reads of awaitPolicyVersion.
+	reading  []chan struct{} // A semaphore per anchor shard, for ReadAtAnchor.
 
-	shipSoldSlots []chan struct{} // by shard; see proposeShipSold
+	shipSoldSlots []chan struct{} // A semaphore per shard, for proposeShipSold.
 }
 
-// anchorReads is how many reads of an anchor are under way at once. They share its barriers, and the connections that nodes
-// keep. When thousands of SKUs are changed at once, more would leave leaders no time for their followers.
+// maxAnchorReads limits the concurrent reads of one anchor shard. They share the shard's read barriers and the
+// connections that nodes keep open. When thousands of SKUs change at once, more reads would leave leaders no time
+// for their followers.
 const anchorReads = 16
 
 func newSKUs(r *core) skus {
-	s := skus{r, &looks{ask: r.lookBriefly}, make([]chan struct{}, r.inUse), make([]chan struct{}, r.shards)}
+	s := skus{
+		core:          r,
+		versions:      &looks{ask: r.lookBriefly},
+		reading:       make([]chan struct{}, r.inUse),
+		shipSoldSlots: make([]chan struct{}, r.shards),
+	}
 	for i := range s.reading {
 		s.reading[i] = make(chan struct{}, anchorReads)
 	}
@@ -40,38 +46,40 @@ func newSKUs(r *core) skus {
 // PutSKURequest creates a SKU or replaces its policy.
 type PutSKURequest struct {
 	SKU         string
-	Key         string // "": none
-	IfNoneMatch bool   // only create
-	IfMatch     uint64 // only replace this version; 0: any
-	Paused      bool   // a new SKU begins like that
+	Key         string // The idempotency key, or empty.
+	IfNoneMatch bool   // Create the SKU, but do not replace an existing one.
+	IfMatch     uint64 // The version that the SKU must have, or 0 for any version.
+	Paused      bool   // A newly created SKU starts paused.
 	api.PutSKURequest
 }
 
-// Changed is the answer to a change of a SKU. It has an Effect if the policy or the sale was changed.
+// SKUChange is the result of a change to a SKU. Its Effect is set if the router waited for the change to reach all
+// shards.
 type Changed struct {
 	api.SKUVersion
 	Created  bool
-	Replayed bool // the key was used before; this repeats its first answer
+	Replayed bool // The idempotency key was used before, and this is the stored result.
 
 	policyVersion uint64 // The internal version, by which shards confirm that the change has reached them.
 }
 
-// PutSKU creates a SKU or replaces its policy, on its anchor. After a replacement it waits
-// until all shards use the new policy, and names those that don't yet. Refusals:
-// CodeKeyReused, CodeSKUNotFound (a new SKU without OnHand), CodeSKUExists (an existing SKU
-// with OnHand), CodePreconditionFailed, CodeBelowReserved (a higher safety stock),
-// CodeQuantityLimitExceeded.
+// PutSKU creates a SKU or replaces its policy on the anchor shard. After a replacement, it waits until all shards
+// use the new policy, and lists those that do not yet. It can be rejected with these codes:
+//   - CodeSKUNotFound, for a new SKU without OnHand
+//   - CodeSKUExists, for an existing SKU with OnHand
+//   - CodeBelowReserved, for a safety stock that is too high
+//   - CodeKeyReused, CodePreconditionFailed and CodeQuantityLimitExceeded
 func (r *skus) PutSKU(ctx context.Context, req *PutSKURequest) (Changed, error) {
 	res, err := r.StoreSKU(ctx, req)
 	if err == nil && !res.Created {
 		res.Effect = r.takeEffect(ctx, allocator.SKU(res.SKU), res.policyVersion)
-		outdateRefusals(ctx) // a lower safety stock puts units on sale
+		outdateRefusals(ctx) // Lowering the safety stock makes units available.
 	}
 	return res, err
 }
 
-// StoreSKU is PutSKU for who changes many SKUs: it does not wait until all shards use the new policy, which they do in a
-// moment.
+// StoreSKU is like PutSKU, but does not wait for the new policy to reach all shards, which happens shortly
+// afterward. It is meant for callers that change many SKUs.
 func (r *skus) StoreSKU(ctx context.Context, req *PutSKURequest) (Changed, error) {
 	if req.BuyerRequired || req.BackorderLimit > 0 || req.LowAt > 0 || len(req.Components) > 0 {
 		if err := r.upgraded(); err != nil {
@@ -102,7 +110,7 @@ func (r *skus) StoreSKU(ctx context.Context, req *PutSKURequest) (Changed, error
 	return r.change(ctx, req.SKU, cmd)
 }
 
-// policyOf is the policy that a client wants. What is not given there takes its default.
+// policyOf converts a request to a policy, with defaults for the omitted fields.
 func policyOf(want *api.PatchSKURequest) allocator.Policy {
 	late := allocator.LateConfirmRetake
 	if want.LateConfirm == api.LateConfirmReject {
@@ -137,7 +145,7 @@ func putBody(c *allocator.PutSKU) body {
 		number(int64(p.DefaultTTL)).number(int64(p.MaxTTL)).number(int64(p.SaleStarts)).number(int64(p.SaleEnds)).
 		number(int64(p.LateConfirm)).flags(p.Watch)
 	b = b.flags(c.HasOnHand, c.IfNoneMatch).number(int64(c.OnHand)).number(int64(c.IfMatch)).text(string(c.Metadata))
-	if p.RequireToken || p.BuyerRequired || p.BackorderLimit|p.LowAt != 0 { // see reserve for new fields
+	if p.RequireToken || p.BuyerRequired || p.BackorderLimit|p.LowAt != 0 { // See reserveProposal on adding fields.
 		b = b.flags(p.BuyerRequired, p.RequireToken).number(int64(p.BackorderLimit)).number(int64(p.LowAt))
 	}
 	if p.Composed {
@@ -149,10 +157,13 @@ func putBody(c *allocator.PutSKU) body {
 	return b
 }
 
-// PatchSKU changes a part of a SKU's policy. change gets what there is now, and modifies it. It is called again
-// if another change comes between, so that none is lost. Its errors are returned unchanged. ifMatch is the
-// required version; 0: any. It is idempotent. Refusals: see PutSKU.
-func (r *skus) PatchSKU(ctx context.Context, sku string, ifMatch uint64, change func(*api.PatchSKURequest) error) (Changed, error) {
+// PatchSKU changes part of a SKU's policy. It passes the current settings to change, which modifies them. If another
+// write intervenes, it calls change again, so that no update is lost. It returns the errors of change unchanged.
+//
+// ifMatch is the required version, or 0 for any version. PatchSKU is idempotent, and can be rejected like PutSKU.
+func (r *skus) PatchSKU(
+	ctx context.Context, sku string, ifMatch uint64, change func(*api.PatchSKURequest) error,
+) (Changed, error) {
 	for {
 		now, err := r.AtAnchor(ctx, sku)
 		if err != nil {
@@ -167,7 +178,7 @@ func (r *skus) PatchSKU(ctx context.Context, sku string, ifMatch uint64, change 
 		if err := change(&req.PatchSKURequest); err != nil {
 			return Changed{}, err
 		}
-		if errs := req.Validate(); len(errs) > 0 { // what only a whole policy shows
+		if errs := req.Validate(); len(errs) > 0 { // Some errors show only in the complete policy.
 			return Changed{}, &Invalid{errs}
 		}
 		res, err := r.PutSKU(ctx, &req)
@@ -178,8 +189,8 @@ func (r *skus) PatchSKU(ctx context.Context, sku string, ifMatch uint64, change 
 	}
 }
 
-// AtAnchor reads a SKU at its anchor, which has the current policy and all deposits. Refusal:
-// CodeSKUNotFound.
+// ReadAtAnchor reads a SKU linearizably from its anchor shard, which has the current policy and receives all new
+// stock. It can be rejected with CodeSKUNotFound.
 func (r *skus) AtAnchor(ctx context.Context, sku string) (b allocator.BucketReport, err error) {
 	ctx, end, err := r.during(ctx, anyOther)
 	if err != nil {
@@ -201,8 +212,8 @@ func (r *skus) AtAnchor(ctx context.Context, sku string) (b allocator.BucketRepo
 	return b, asUnavailable(err)
 }
 
-// Restock adds units to a SKU, at its anchor. Refusals: CodeKeyReused,
-// CodeSKUNotFound, CodeQuantityLimitExceeded.
+// Restock adds units to a SKU on its anchor shard. It can be rejected with CodeKeyReused, CodeSKUNotFound or
+// CodeQuantityLimitExceeded.
 func (r *skus) Restock(ctx context.Context, sku, key string, req *api.RestockRequest) (Changed, error) {
 	if err := r.dated("/happened_at", req.HappenedAt); err != nil {
 		return Changed{}, err
@@ -216,36 +227,45 @@ func (r *skus) Restock(ctx context.Context, sku, key string, req *api.RestockReq
 
 func (r *skus) restock(sku, key string, req *api.RestockRequest) *allocator.Restock {
 	return &allocator.Restock{
-		Key:  r.hash.key(domainRestock, sku, key),
-		Body: r.hash.fingerprint(newBody(domainRestock).text(sku).number(req.Quantity).text(req.Reference)),
-		SKU:  allocator.SKU(sku), Quantity: allocator.Quantity(req.Quantity), Reference: req.Reference, At: allocator.Millis(req.HappenedAt),
-		KeyTime: r.stockKeyTime(key),
+		Key:       r.hash.key(domainRestock, sku, key),
+		Body:      r.hash.fingerprint(newBody(domainRestock).text(sku).number(req.Quantity).text(req.Reference)),
+		SKU:       allocator.SKU(sku),
+		Quantity:  allocator.Quantity(req.Quantity),
+		Reference: req.Reference,
+		At:        allocator.Millis(req.HappenedAt),
+		KeyTime:   r.stockKeyTime(key),
 	}
 }
 
-// Delivered tells of lines of a delivery whether they were restocked with its reference as their key: with which units it must be
-// the same.
+// CheckRestocked reports for each line of a goods receipt whether its SKU was already restocked with reference as
+// the idempotency key, and whether that restock had the same quantity.
 func (r *skus) Delivered(ctx context.Context, reference string, lines []allocator.Line) (told, same []bool, err error) {
 	told, same = make([]bool, len(lines)), make([]bool, len(lines))
-	err = r.atAnchors(ctx, len(lines), func(i int) allocator.SKU { return lines[i].SKU }, func(ctx context.Context, ask shardrpc.ExistRequest, part []int) error {
+	skuAt := func(i int) allocator.SKU { return lines[i].SKU }
+	err = r.atAnchors(ctx, len(lines), skuAt, func(ctx context.Context, ask shardrpc.ExistRequest, part []int) error {
 		bodies := make([]allocator.Fingerprint, len(part))
 		for n, i := range part {
-			cmd := r.restock(string(lines[i].SKU), reference, &api.RestockRequest{Quantity: int64(lines[i].Quantity), Reference: reference})
-			ask.Keys, bodies[n] = append(ask.Keys, cmd.Key), cmd.Body
+			restock := &api.RestockRequest{Quantity: int64(lines[i].Quantity), Reference: reference}
+			cmd := r.restock(string(lines[i].SKU), reference, restock)
+			ask.Keys = append(ask.Keys, cmd.Key)
+			bodies[n] = cmd.Body
 		}
 		a, err := r.dispatch.Ask(ctx, ask)
 		for n := 0; n < len(part) && err == nil; n++ {
-			told[part[n]], same[part[n]] = a.Bodies[n] != 0, a.Bodies[n] == bodies[n]
+			told[part[n]] = a.Bodies[n] != 0
+			same[part[n]] = a.Bodies[n] == bodies[n]
 		}
 		return err
 	})
 	return told, same, err
 }
 
-// clockError is how far ahead a shop's clock may be. What is told of a later time is a mistake, such as local time written with a Z.
+// maxClientClockSkew is how far ahead a client's clock may be. A later time is a mistake, such as a local time
+// written with a Z.
 const clockError = 10 * time.Minute
 
-// dated judges the time in a field that says when something happened. A little in the future is now.
+// checkEventTime validates a field that states when something happened, such as happened_at. A time slightly in the
+// future is accepted, and counts as now. Such fields require format 5.
 func (r *core) dated(field string, at api.Time) error {
 	switch {
 	case at == 0:
@@ -256,12 +276,12 @@ func (r *core) dated(field string, at api.Time) error {
 	return r.knows(format.Facts)
 }
 
-// outdateRefusals waits until no refusal rests on levels from before a change any more, so that whoever asks
-// after its answer finds the units.
+// waitForLevelsToExpire sleeps until cached levels from before a stock increase are too old to cause a rejection. A
+// request that is sent after the response therefore finds the new units.
 func outdateRefusals(ctx context.Context) { sleep.For(ctx, allocator.MaxCutAge*time.Millisecond) }
 
-// Adjust corrects the count of a SKU, at its anchor. Refusals:
-// CodeKeyReused, CodeSKUNotFound, CodeBelowReserved, CodeQuantityLimitExceeded.
+// Adjust corrects the stock of a SKU by a delta on its anchor shard. It can be rejected with CodeKeyReused,
+// CodeSKUNotFound, CodeBelowReserved or CodeQuantityLimitExceeded.
 func (r *skus) Adjust(ctx context.Context, sku, key string, req *api.AdjustRequest) (Changed, error) {
 	if req.Delta == 0 {
 		return Changed{}, invalid(api.FieldAt("/delta", "must not be 0"))
@@ -278,15 +298,18 @@ func (r *skus) Adjust(ctx context.Context, sku, key string, req *api.AdjustReque
 
 func (r *skus) adjust(sku, key string, req *api.AdjustRequest) *allocator.Adjust {
 	return &allocator.Adjust{
-		Key:  r.hash.key(domainAdjust, sku, key),
-		Body: r.hash.fingerprint(newBody(domainAdjust).text(sku).number(req.Delta).text(req.Reason)),
-		SKU:  allocator.SKU(sku), Delta: allocator.Quantity(req.Delta), Reason: req.Reason, At: allocator.Millis(req.HappenedAt),
+		Key:     r.hash.key(domainAdjust, sku, key),
+		Body:    r.hash.fingerprint(newBody(domainAdjust).text(sku).number(req.Delta).text(req.Reason)),
+		SKU:     allocator.SKU(sku),
+		Delta:   allocator.Quantity(req.Delta),
+		Reason:  req.Reason,
+		At:      allocator.Millis(req.HappenedAt),
 		KeyTime: r.stockKeyTime(key),
 	}
 }
 
-// ShipSold tells all shards that what they sold of a SKU before a time has left the house. It is idempotent.
-// Refusal: CodeSKUNotFound.
+// ShipSold marks all units of a SKU that were sold before a given time as shipped, on every shard. It is
+// idempotent. It can be rejected with CodeSKUNotFound.
 func (r *skus) ShipSold(ctx context.Context, sku string, req *api.ShipSKURequest) (Changed, error) {
 	if err := cmp.Or(r.upgraded(), r.dated("/happened_at", req.HappenedAt)); err != nil {
 		return Changed{}, err
@@ -294,15 +317,17 @@ func (r *skus) ShipSold(ctx context.Context, sku string, req *api.ShipSKURequest
 	at, err := r.AtAnchor(ctx, sku)
 	if err == nil {
 		err = InParallel(r.shards, r.shards, func(i int) error {
-			cmd := &allocator.ShipSold{SKU: at.SKU, Before: allocator.Millis(req.SoldBefore), At: allocator.Millis(req.HappenedAt)}
+			cmd := &allocator.ShipSold{
+				SKU: at.SKU, Before: allocator.Millis(req.SoldBefore), At: allocator.Millis(req.HappenedAt),
+			}
 			return r.proposeShipSold(ctx, allocator.ShardID(i), cmd)
 		})
 	}
 	return Changed{SKUVersion: api.SKUVersion{SKU: sku, Version: at.Policy.PublicVersion()}}, err
 }
 
-// SetPaused stops or resumes the sale of a SKU. It waits until all shards have done so, and
-// names those that have not yet. It is idempotent. Refusal: CodeSKUNotFound.
+// SetPaused pauses or resumes the sale of a SKU. It waits until all shards have applied the change, and lists those
+// that have not yet. It is idempotent. It can be rejected with CodeSKUNotFound.
 func (r *skus) SetPaused(ctx context.Context, sku string, paused bool) (Changed, error) {
 	return r.setPaused(ctx, &allocator.SetPaused{SKU: allocator.SKU(sku), Paused: paused})
 }
@@ -315,7 +340,7 @@ func (r *skus) setPaused(ctx context.Context, cmd *allocator.SetPaused) (Changed
 	return res, err
 }
 
-// change applies a command at a SKU's anchor.
+// proposeAtAnchor applies a command on a SKU's anchor shard and waits for the result.
 func (r *skus) change(ctx context.Context, sku string, cmd allocator.Command) (Changed, error) {
 	res, err := r.propose(ctx, allocator.Anchor(allocator.SKU(sku), r.inUse), cmd)
 	return Changed{
@@ -324,15 +349,18 @@ func (r *skus) change(ctx context.Context, sku string, cmd allocator.Command) (C
 	}, err
 }
 
-// Buyer counts the units of a SKU that count against a buyer's limit; with reset it starts again at 0, and earlier
-// reservations and purchases never count again. The buyer's home shard has the count. It may not know the SKU, so
-// the anchor is asked first. Refusal: CodeSKUNotFound.
+// BuyerUsage returns how many units of a SKU count against a buyer's limit. With reset, the count restarts at 0,
+// and earlier reservations and purchases never count again.
+//
+// The buyer's home shard has the count, but may not know the SKU, so the anchor shard is read first. It can be
+// rejected with CodeSKUNotFound.
 func (r *skus) Buyer(ctx context.Context, sku, buyerID string, reset bool) (b api.Buyer, err error) {
 	at, err := r.AtAnchor(ctx, sku)
 	if err != nil {
 		return b, err
 	}
 	buyer := r.hash.buyer(buyerID)
-	res, err := r.propose(ctx, r.homeOf(buyerID, allocator.Key{}, buyer), &allocator.CountBuyer{SKU: at.SKU, Buyer: buyer, Reset: reset, Group: at.Policy.Group})
+	cmd := &allocator.CountBuyer{SKU: at.SKU, Buyer: buyer, Reset: reset, Group: at.Policy.Group}
+	res, err := r.propose(ctx, r.homeOf(buyerID, allocator.Key{}, buyer), cmd)
 	return api.Buyer{SKU: sku, BuyerID: buyerID, Counted: int64(res.Granted), MaxPerBuyer: int64(at.Policy.MaxPerBuyer)}, err
 }

@@ -21,40 +21,41 @@ func TestPutSKU(t *testing.T) {
 	ctx := t.Context()
 	units, more := int64(10), int64(11)
 	req := &PutSKURequest{SKU: "a", Key: "k"}
-	req.OnHand, req.SafetyStock, req.Metadata = &units, 2, []byte(`{"x":1}`)
+	req.OnHand = &units
+	req.SafetyStock = 2
+	req.Metadata = []byte(`{"x":1}`)
 	got, err := r.PutSKU(ctx, req)
 	if err != nil || !got.Created || got.Version != 1 || got.Replayed {
-		t.Errorf("created: %+v (%v)", got, err)
+		t.Errorf("creating a SKU returned %+v, %v, want Created and version 1", got, err)
 	}
 	if got, err = r.PutSKU(ctx, req); err != nil || !got.Created || got.Version != 1 || !got.Replayed {
-		t.Errorf("again with the same key: %+v (%v)", got, err)
+		t.Errorf("the retry returned %+v, %v, want a replay of the creation", got, err)
 	}
 	req.OnHand = &more
 	if _, err = r.PutSKU(ctx, req); !refusedWith(err, allocator.CodeKeyReused) {
-		t.Errorf("another body under the same key: %v", err)
+		t.Errorf("a different request with the same key returned %v, want CodeKeyReused", err)
 	}
 	req.Key = ""
 	if _, err = r.PutSKU(ctx, req); !refusedWith(err, allocator.CodeSKUExists) {
-		t.Errorf("on_hand of a SKU that exists: %v", err)
+		t.Errorf("on_hand for an existing SKU returned %v, want CodeSKUExists", err)
 	}
 	req.OnHand, req.IfMatch = nil, 7
 	if _, err = r.PutSKU(ctx, req); !refusedWith(err, allocator.CodePreconditionFailed) {
-		t.Errorf("another version: %v", err)
+		t.Errorf("a wrong version returned %v, want CodePreconditionFailed", err)
 	}
 	req.IfMatch = 1
 	if got, err = r.PutSKU(ctx, req); err != nil || got.Created || got.Version != 2 {
-		t.Errorf("changed: %+v (%v)", got, err)
+		t.Errorf("replacing the policy returned %+v, %v, want version 2", got, err)
 	}
 	stock, err := r.Stock(ctx, "a", true)
 	if v := stock.SKU(); err != nil || v.OnHand != 10 || v.Available != 8 || v.SafetyStock != 2 || v.Version != 2 ||
 		string(v.Metadata) != `{"x":1}` || v.CreatedAt != api.Time(c.Now) {
-		t.Errorf("shown: %+v (%v)", v, err)
+		t.Errorf("the SKU is %+v (error %v), want version 2 with 10 on hand, 8 available, and its metadata and creation time", v, err)
 	}
 }
 
-// TestPatchLosesNoOtherChange makes another change between the read of a policy
-// and its change: both must count. If the client names a version, the second
-// must be refused.
+// TestPatchKeepsConcurrentChange changes a policy between the read and the write of a patch. Both changes must take
+// effect. If the client requires a version, the patch must be rejected.
 func TestPatchLosesNoOtherChange(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
@@ -63,7 +64,8 @@ func TestPatchLosesNoOtherChange(t *testing.T) {
 	for _, version := range []uint64{0, 3} {
 		calls := 0
 		_, err := r.PatchSKU(ctx, "a", version, func(req *api.PatchSKURequest) error {
-			if calls++; calls == 1 {
+			calls++
+			if calls == 1 {
 				if _, err := r.PatchSKU(ctx, "a", 0, func(other *api.PatchSKURequest) error { other.MaxPerBuyer++; return nil }); err != nil {
 					t.Fatal(err)
 				}
@@ -72,16 +74,16 @@ func TestPatchLosesNoOtherChange(t *testing.T) {
 			return nil
 		})
 		if refused := refusedWith(err, allocator.CodePreconditionFailed); refused != (version != 0) || !refused && err != nil {
-			t.Errorf("version %d: %v", version, err)
+			t.Errorf("a patch for version %d returned %v, want nil for version 0 and CodePreconditionFailed otherwise", version, err)
 		}
 	}
-	c.SetDown(c.Leader((allocator.Anchor("a", 4)+1)%4), true) // only the anchor is needed
+	c.SetDown(c.Leader((allocator.Anchor("a", 4)+1)%4), true) // The read needs only the anchor shard.
 	now, err := r.AtAnchor(ctx, "a")
 	if p := now.Policy; err != nil || p.Version != 4 || p.MaxPerBuyer != 2 || p.MaxPerReservation != 1 || p.SaleStarts != c.Now+1 {
-		t.Errorf("got %+v (%v)", p, err)
+		t.Errorf("the policy is %+v (error %v), want version 4 with all three changes and the original sale start", p, err)
 	}
 	if _, err := r.PatchSKU(ctx, "none", 0, nil); !refusedWith(err, allocator.CodeSKUNotFound) {
-		t.Errorf("no such SKU: %v", err)
+		t.Errorf("patching an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }
 
@@ -94,27 +96,27 @@ func TestStockChanges(t *testing.T) {
 	put(t, r, "a", 10)
 	for i, replayed := range []bool{false, true} {
 		if got, err := r.Restock(ctx, "a", "k", &api.RestockRequest{Quantity: 5, Reference: "delivery"}); err != nil || got.Replayed != replayed {
-			t.Errorf("restock %d: %+v (%v)", i, got, err)
+			t.Errorf("restock %d returned %+v, %v, want Replayed = %v", i, got, err, replayed)
 		}
 		if got, err := r.Adjust(ctx, "a", "k", &api.AdjustRequest{Delta: -3, Reason: "broken"}); err != nil || got.Replayed != replayed {
-			t.Errorf("adjust %d: %+v (%v)", i, got, err)
+			t.Errorf("adjustment %d returned %+v, %v, want Replayed = %v", i, got, err, replayed)
 		}
 	}
 	if s, err := r.Stock(ctx, "a", true); err != nil || s.OnHand() != 12 {
 		t.Errorf("%d on hand (%v), want 12", s.OnHand(), err)
 	}
 	if _, err := r.Adjust(ctx, "a", "", &api.AdjustRequest{Delta: -100, Reason: "all gone"}); !refusedWith(err, allocator.CodeBelowReserved) {
-		t.Errorf("below what is there: %v", err)
+		t.Errorf("removing more units than exist returned %v, want CodeBelowReserved", err)
 	}
 	if _, err := r.Adjust(ctx, "a", "", &api.AdjustRequest{Reason: "nothing"}); !errors.As(err, new(*Invalid)) {
-		t.Errorf("by nothing: %v", err)
+		t.Errorf("an adjustment by 0 returned %v, want an *Invalid", err)
 	}
 	if _, err := r.Restock(ctx, "b", "k", &api.RestockRequest{Quantity: 1}); !refusedWith(err, allocator.CodeSKUNotFound) {
-		t.Errorf("no such SKU: %v", err)
+		t.Errorf("restocking an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }
 
-// TestViewsOverAllShards distributes a SKU and compares the views.
+// TestReadsSumAllShards spreads a SKU over several shards and checks that all kinds of reads agree.
 func TestViewsOverAllShards(t *testing.T) {
 	c := newFakeCluster(t, 8)
 	r := c.router(t)
@@ -131,7 +133,7 @@ func TestViewsOverAllShards(t *testing.T) {
 	stock, err := r.Stock(ctx, "a", false)
 	v := stock.SKU()
 	if err != nil || v.OnHand != 100 || v.Reserved != 20 || v.Committed != 10 || v.Available+v.InTransit != 70 || len(v.Buckets) < 2 {
-		t.Fatalf("view: %+v (%v)", v, err)
+		t.Fatalf("the SKU is %+v (error %v), want 100 on hand, 20 reserved and 10 committed in several buckets", v, err)
 	}
 	var available, reserved int64
 	for _, b := range v.Buckets {
@@ -139,16 +141,16 @@ func TestViewsOverAllShards(t *testing.T) {
 		reserved += b.Reserved
 	}
 	if available != v.Available || reserved != 20 {
-		t.Errorf("the buckets have %d available and %d reserved", available, reserved)
+		t.Errorf("the buckets have %d available and %d reserved units, want %d and 20", available, reserved, v.Available)
 	}
 	for _, strong := range []bool{true, false} {
 		a, err := r.Availability(ctx, "a", strong)
 		if err != nil || a.Available != v.Available || a.SoldOut || a.SKU != "a" || a.AsOf == 0 {
-			t.Errorf("availability (strong: %v): %+v (%v)", strong, a, err)
+			t.Errorf("Availability (strong: %v) returned %+v, %v, want %d units", strong, a, err, v.Available)
 		}
 	}
 	if audit := stock.Audit(); !audit.Balanced || len(audit.Problems) != 0 || len(audit.Shards) != 8 {
-		t.Errorf("audit: %+v", audit)
+		t.Errorf("Audit returned %+v, want it balanced over 8 shards", audit)
 	}
 }
 
@@ -158,12 +160,12 @@ func TestAuditFindsWhatDoesNotAddUp(t *testing.T) {
 	put(t, r, "a", 10)
 	c.Bend = func(b *allocator.BucketReport) {
 		if b.Anchor {
-			b.Available++ // a unit too many
+			b.Available++ // Report one unit too many.
 		}
 	}
 	stock, err := r.Stock(t.Context(), "a", true)
 	if audit := stock.Audit(); err != nil || audit.Balanced || len(audit.Problems) == 0 {
-		t.Errorf("got %+v (%v)", audit, err)
+		t.Errorf("Audit returned %+v (error %v), want it unbalanced with a problem", audit, err)
 	}
 }
 
@@ -174,19 +176,19 @@ func TestSoldOutAndUnknown(t *testing.T) {
 	reserve(t, r, one("a", 3, "k"))
 	for _, strong := range []bool{true, false} {
 		if a, err := r.Availability(t.Context(), "a", strong); err != nil || a.Available != 0 || !a.SoldOut {
-			t.Errorf("strong %v: %+v (%v)", strong, a, err)
+			t.Errorf("Availability (strong: %v) returned %+v, %v, want sold out", strong, a, err)
 		}
 		if _, err := r.Availability(t.Context(), "nothing", strong); !refusedWith(err, allocator.CodeSKUNotFound) {
-			t.Errorf("strong %v, no such SKU: %v", strong, err)
+			t.Errorf("Availability (strong: %v) of an unknown SKU returned %v, want CodeSKUNotFound", strong, err)
 		}
 		if _, err := r.Stock(t.Context(), "nothing", strong); !refusedWith(err, allocator.CodeSKUNotFound) {
-			t.Errorf("strong %v, stock of no such SKU: %v", strong, err)
+			t.Errorf("Stock (strong: %v) of an unknown SKU returned %v, want CodeSKUNotFound", strong, err)
 		}
 	}
 }
 
-// TestCutsThatDoNotFitAreTakenAgain returns inconsistent reports for a while:
-// the view must wait until they fit together.
+// TestInexactCutsAreReadAgain makes the shards' reports inconsistent for a while. The read must wait until they are
+// consistent.
 func TestCutsThatDoNotFitAreTakenAgain(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 2)
@@ -196,17 +198,17 @@ func TestCutsThatDoNotFitAreTakenAgain(t *testing.T) {
 		c.Bend = func(b *allocator.BucketReport) {
 			if b.Shard == 0 && unfit > 0 {
 				unfit--
-				b.Flows = append(b.Flows, allocator.Flow{Peer: 1, Received: 5}) // more than shard 1 ever sent
+				b.Flows = append(b.Flows, allocator.Flow{Peer: 1, Received: 5}) // Shard 1 never sent these units.
 			}
 		}
 		if s, err := r.Stock(t.Context(), "a", true); err != nil || s.OnHand() != 10 || unfit != 0 {
-			t.Errorf("got %+v (%v), %d bent reports left", s, err, unfit)
+			t.Errorf("Stock returned %+v, %v with %d inconsistent reports left, want 10 on hand and none left", s, err, unfit)
 		}
 		unfit = 1 << 30
 		_, err := r.Stock(t.Context(), "a", true)
 		var u *Unavailable
 		if !errors.As(err, &u) || u.Shard != allocator.Anchor("a", 2) || u.Reason != shardrpc.ReasonDeadline {
-			t.Errorf("never fitting: %v", err)
+			t.Errorf("with reports that stay inconsistent, Stock returned %v, want a deadline error for the anchor shard", err)
 		}
 	})
 }
@@ -216,7 +218,7 @@ func TestReadsNameTheShardThatIsMissing(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
 		put(t, r, "a", 10)
-		c.SetDown("n2", true) // leads shard 1
+		c.SetDown("n2", true) // It leads shard 1.
 		began := time.Now()
 		for name, read := range map[string]func(context.Context) error{
 			"stock":        func(ctx context.Context) error { return failed(r.Stock(ctx, "a", true)) },
@@ -232,15 +234,15 @@ func TestReadsNameTheShardThatIsMissing(t *testing.T) {
 			cancel()
 			var u *Unavailable
 			if !errors.As(err, &u) || u.Shard != 1 || u.Since.IsZero() || u.Since.Before(began) {
-				t.Errorf("%s: %+v", name, err)
+				t.Errorf("%s: got %+v, want an *Unavailable for shard 1 with the start of the outage", name, err)
 			}
 		}
-		<-time.After(5 * time.Second) // the last read of the availability ends
+		<-time.After(5 * time.Second) // Let the last batched availability read time out.
 	})
 }
 
-// TestAvailableOfAList reads the availability of a whole page: it includes all
-// shards, and names one that can't be asked.
+// TestAvailableUnits reads the available units of more SKUs than fit one batch. The result must include all shards,
+// and the error must name an unreachable shard.
 func TestAvailableOfAList(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 3)
@@ -251,21 +253,21 @@ func TestAvailableOfAList(t *testing.T) {
 			put(t, r, sku, int64(i))
 			skus, want[allocator.SKU(sku)] = append(skus, allocator.SKU(sku)), int64(i)
 		}
-		reserve(t, r, one("s-007", 5, "k")) // may move its units to another shard
+		reserve(t, r, one("s-007", 5, "k")) // This may transfer the units to another shard.
 		want["s-007"] = 2
 		got, err := r.AvailableOf(t.Context(), skus)
 		if err != nil || !maps.Equal(got, want) {
 			t.Errorf("got %v (%v), want %v", got, err, want)
 		}
 		if n := r.inFlight.Load(); n != 0 {
-			t.Errorf("%d requests are still under way", n)
+			t.Errorf("%d requests are still in flight, want 0", n)
 		}
-		c.SetDown("n2", true) // leads shard 1
+		c.SetDown("n2", true) // It leads shard 1.
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()
 		var u *Unavailable
 		if _, err := r.AvailableOf(ctx, skus); !errors.As(err, &u) || u.Shard != 1 {
-			t.Errorf("a shard is down: %v", err)
+			t.Errorf("with shard 1 down, got %v, want an *Unavailable for that shard", err)
 		}
 	})
 }
@@ -290,7 +292,7 @@ func TestListIsMergedInOrder(t *testing.T) {
 				t.Fatal(err)
 			}
 			if len(page) > limit || next != "" && len(page) < limit {
-				t.Fatalf("limit %d: a page of %d", limit, len(page))
+				t.Fatalf("with the limit %d, a page has %d rows, want the limit, or fewer on the last page", limit, len(page))
 			}
 			for _, s := range page {
 				got = append(got, string(s.SKU))
@@ -300,28 +302,29 @@ func TestListIsMergedInOrder(t *testing.T) {
 			}
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("limit %d: %d SKUs on %d pages, not the %d in order", limit, len(got), pages, len(want))
+			t.Errorf("with the limit %d, got %d SKUs on %d pages, want all %d in order", limit, len(got), pages, len(want))
 		}
 	}
 }
 
 func TestBadCursors(t *testing.T) {
 	r := newFakeCluster(t, 2).router(t)
-	for _, cursor := range []string{"?", "MmE"} { // the latter is "2a", of another version
+	for _, cursor := range []string{"?", "MmE"} { // "MmE" decodes to "2a", which has an unknown version.
 		if _, _, err := r.SKUs(t.Context(), Selection{}, cursor, 1); !errors.As(err, new(*Invalid)) {
-			t.Errorf("%s: %v", cursor, err)
+			t.Errorf("the cursor %s returned %v, want an *Invalid", cursor, err)
 		}
 	}
 }
 
-// TestDeleteAfterTheSale: a SKU can be deleted when its sale is over, also if a shard has had nothing to do since.
+// TestDeleteAfterSaleEnds checks that a SKU can be deleted once its sale has ended, even if a shard has been idle
+// since before the end.
 func TestDeleteAfterTheSale(t *testing.T) {
 	const ends = 10_000
 	b := allocator.BucketReport{Known: true, Anchor: true, Stamp: ends - 5000, Policy: allocator.Policy{SaleEnds: ends}}
 	for at, want := range map[int64]bool{ends - 1: false, ends: true} {
 		s := Stock{Gathered: shardrpc.Gathered{Cut: allocator.Cut{b}}, Anchor: &b, AsOf: time.UnixMilli(at)}
 		if err := s.deletable(); (err == nil) != want {
-			t.Errorf("at %d: %v", at, err)
+			t.Errorf("at time %d, the check returned %v, want deletable = %v", at, err, want)
 		}
 	}
 }

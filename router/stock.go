@@ -11,23 +11,23 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// stock are the operations that tell how much there is.
+// stockOps implements the operations that read stock levels and search across shards.
 type stock struct {
 	*core
 	looks *looks
 }
 
-// Stock is what all shards had of a SKU at one point in time.
+// Stock holds the reports of all active shards on one SKU at one point in time.
 type Stock struct {
 	shardrpc.Gathered
-	Anchor *allocator.BucketReport // that of the shard with the policy
-	AsOf   time.Time               // log time; everything before it is included
+	Anchor *allocator.BucketReport // The report of the anchor shard, which owns the policy.
+	AsOf   time.Time               // The log time before which all changes are included.
 
-	allowed int64 // how many its components allow, if it has any
+	allowed int64 // For a bundle, the available quantity that its components allow.
 }
 
-// Stock asks all shards for a SKU until their reports fit together exactly. A strong answer includes
-// everything that was answered before. Refusal: CodeSKUNotFound.
+// Stock reads a SKU from all active shards until their reports are consistent. A strong read is linearizable. It
+// can be rejected with CodeSKUNotFound.
 func (r *stock) Stock(ctx context.Context, sku string, strong bool) (s Stock, err error) {
 	ctx, end, err := r.during(ctx, anyOther)
 	if err != nil {
@@ -39,15 +39,16 @@ func (r *stock) Stock(ctx context.Context, sku string, strong bool) (s Stock, er
 	if err == nil {
 		s, err = stockOf(allocator.SKU(sku), all, asOf)
 	}
-	if a := (api.Availability{Status: api.SaleOn}); err == nil {
+	if err == nil {
+		a := api.Availability{Status: api.SaleOn}
 		err = r.assemble(ctx, bundles{}.with(all.Cut, &a), strong)
 		s.allowed = a.Available
 	}
 	return s, err
 }
 
-// Look reads many SKUs, and calls found for each one that exists, in order. The reports of each SKU count every unit
-// exactly once.
+// ForEachStock reads many SKUs, and calls visit for each one that exists, in order. The reports of each SKU count
+// every unit exactly once.
 func (r *stock) Look(ctx context.Context, skus []allocator.SKU, found func(*Stock)) error {
 	for part := range slices.Chunk(skus, shardrpc.MaxLook) {
 		asOf := r.now()
@@ -102,11 +103,13 @@ func (r *stock) exactCuts(ctx context.Context, skus []allocator.SKU) ([]shardrpc
 	return all, nil
 }
 
-// Documents is Look for who shows SKUs: bundles have what their components allow.
+// SKUDocuments returns the API representation of each listed SKU that exists. The available quantity of a bundle is
+// computed from its components.
 func (r *stock) Documents(ctx context.Context, skus []allocator.SKU) ([]api.SKU, error) {
 	all, composed := []api.SKU{}, []allocator.SKU(nil)
 	err := r.Look(ctx, skus, func(s *Stock) {
-		if all = append(all, s.SKU()); s.Anchor.Policy.Composed {
+		all = append(all, s.SKU())
+		if s.Anchor.Policy.Composed {
 			composed = append(composed, s.Anchor.SKU)
 		}
 	})
@@ -120,7 +123,7 @@ func (r *stock) Documents(ctx context.Context, skus []allocator.SKU) ([]api.SKU,
 	return all, err
 }
 
-// stockOf finds the anchor. The error is a *Refusal.
+// stockOf builds a Stock from the shards' reports. It returns a *Rejection if no anchor shard knows the SKU.
 func stockOf(sku allocator.SKU, all shardrpc.Gathered, asOf time.Time) (Stock, error) {
 	for i := range all.Cut {
 		if all.Cut[i].Known && all.Cut[i].Anchor {
@@ -130,16 +133,16 @@ func stockOf(sku allocator.SKU, all shardrpc.Gathered, asOf time.Time) (Stock, e
 	return Stock{}, &Refusal{Code: allocator.CodeSKUNotFound, SKU: sku}
 }
 
-// SoldOut reports whether there is certainly nothing for a new request: no unit in
-// any bucket or in transit, and no waiting request, which would be served first.
+// SoldOut reports whether a new request certainly gets no unit. That requires that no unit is in any bucket or in
+// transit, and that no request is waiting, which would be served first.
 func (s *Stock) SoldOut() bool { return s.lacks(1) }
 
-// Shipping reports whether somebody has told of shipments.
+// HasShipments reports whether any shipment of the SKU was ever reported.
 func (s *Stock) Shipping() bool {
 	return slices.ContainsFunc(s.Cut, func(b allocator.BucketReport) bool { return b.Shipping })
 }
 
-// lacks is SoldOut for a request for so many units.
+// isSoldOutFor is like SoldOut, for a request for the given number of units.
 func (s *Stock) lacks(units allocator.Quantity) bool {
 	for _, n := range s.Waiting {
 		if n > 0 {
@@ -149,15 +152,21 @@ func (s *Stock) lacks(units allocator.Quantity) bool {
 	return s.Consistent() && s.Units() < units
 }
 
-// Sums adds the shards up.
+// Sums returns the SKU's stock levels, summed over all shards.
 func (s *Stock) Sums() api.Sums {
 	a := s.Anchor
-	onHand := int64(s.OnHand() - a.Short) // negative when more has left than was there, by a wrong count
+	// It is negative if a wrong count let more units ship than were on hand.
+	onHand := int64(s.OnHand() - a.Short)
 	notThere := max(0, a.Short-s.Units())
-	short := min(a.Lost(), notThere) // its anchor does not know yet what is on the way there
+	short := min(a.Lost(), notThere) // The anchor shard does not know yet about units in transit to it.
 	sums := api.Sums{
-		OnHand: max(0, onHand), Booked: onHand - int64(a.Counted), Short: int64(short),
-		Available: int64(s.Available()), Reserved: int64(s.Reserved()), InTransit: int64(s.InTransit()), Backordered: int64(notThere - short),
+		OnHand:      max(0, onHand),
+		Booked:      onHand - int64(a.Counted),
+		Short:       int64(short),
+		Available:   int64(s.Available()),
+		Reserved:    int64(s.Reserved()),
+		InTransit:   int64(s.InTransit()),
+		Backordered: int64(notThere - short),
 	}
 	for i := range s.Cut {
 		sums.Committed += int64(s.Cut[i].Committed)
@@ -166,12 +175,19 @@ func (s *Stock) Sums() api.Sums {
 	return sums
 }
 
-// SKU is the document of the SKU.
+// Document returns the API representation of the SKU.
 func (s *Stock) SKU() api.SKU {
 	a := s.Anchor
 	v := api.SKU{
-		SKU: string(a.SKU), Version: a.Policy.PublicVersion(), Paused: a.Policy.Paused, Sums: s.Sums(), Policy: Policy(&a.Policy),
-		Buckets: []api.Bucket{}, CreatedAt: api.Time(a.Created), UpdatedAt: api.Time(a.Updated), AsOf: api.TimeOf(s.AsOf),
+		SKU:       string(a.SKU),
+		Version:   a.Policy.PublicVersion(),
+		Paused:    a.Policy.Paused,
+		Sums:      s.Sums(),
+		Policy:    Policy(&a.Policy),
+		Buckets:   []api.Bucket{},
+		CreatedAt: api.Time(a.Created),
+		UpdatedAt: api.Time(a.Updated),
+		AsOf:      api.TimeOf(s.AsOf),
 	}
 	v.Components, v.Metadata = Described(a)
 	if a.Policy.Composed {
@@ -183,17 +199,27 @@ func (s *Stock) SKU() api.SKU {
 	for i := range s.Cut {
 		v.Waiting += int64(s.Cut[i].Waiting)
 		if b := &s.Cut[i]; b.Known {
-			v.Buckets = append(v.Buckets, api.Bucket{Shard: int(b.Shard), Available: int64(b.Available), Reserved: int64(b.Reserved), Committed: int64(b.Committed)})
+			v.Buckets = append(v.Buckets, api.Bucket{
+				Shard:     int(b.Shard),
+				Available: int64(b.Available),
+				Reserved:  int64(b.Reserved),
+				Committed: int64(b.Committed),
+			})
 		}
 	}
 	return v
 }
 
-// Audit is the proof that no unit of the SKU was created or lost.
+// Audit returns the stock reconciliation, which shows whether every unit of the SKU is accounted for.
 func (s *Stock) Audit() api.Audit {
 	balance := s.Balance()
 	audit := api.Audit{
-		SKU: string(s.Anchor.SKU), Balanced: balance.Balanced, Problems: balance.Problems, SoldOut: s.SoldOut() && s.allowed == 0, Sums: s.Sums(), AsOf: api.TimeOf(s.AsOf),
+		SKU:      string(s.Anchor.SKU),
+		Balanced: balance.Balanced,
+		Problems: balance.Problems,
+		SoldOut:  s.SoldOut() && s.allowed == 0,
+		Sums:     s.Sums(),
+		AsOf:     api.TimeOf(s.AsOf),
 	}
 	for i := range s.Cut {
 		shard := auditShard(&s.Cut[i])
@@ -203,17 +229,22 @@ func (s *Stock) Audit() api.Audit {
 	return audit
 }
 
-// auditShard shows one shard's part of an audit.
+// auditShard returns one shard's part of a stock reconciliation.
 func auditShard(r *allocator.BucketReport) api.AuditShard {
 	s := api.AuditShard{
 		Shard: int(r.Shard), Anchor: r.Anchor,
 		Books: api.Books{
-			In:        int64(r.Deposited + r.Adjusted),
-			Out:       int64(r.Gone),
-			Held:      int64(r.Available + r.Reserved + r.Safety),
-			Sold:      int64(r.Committed),
-			Deposited: int64(r.Deposited), Adjusted: int64(r.Adjusted), Shipped: int64(r.Gone),
-			Available: int64(r.Available), Reserved: int64(r.Reserved), Committed: int64(r.Committed), SafetyStock: int64(r.Safety),
+			In:          int64(r.Deposited + r.Adjusted),
+			Out:         int64(r.Gone),
+			Held:        int64(r.Available + r.Reserved + r.Safety),
+			Sold:        int64(r.Committed),
+			Deposited:   int64(r.Deposited),
+			Adjusted:    int64(r.Adjusted),
+			Shipped:     int64(r.Gone),
+			Available:   int64(r.Available),
+			Reserved:    int64(r.Reserved),
+			Committed:   int64(r.Committed),
+			SafetyStock: int64(r.Safety),
 		},
 		Flows: []api.Flow{}, Outbox: []api.Message{},
 		Vector:  api.Vector{Sent: r.Vector.Sent, Acked: r.Vector.Acked, Received: r.Vector.Received},
@@ -222,7 +253,9 @@ func auditShard(r *allocator.BucketReport) api.AuditShard {
 	for _, f := range r.Flows {
 		s.In += int64(f.Received)
 		s.Out += int64(f.Sent)
-		s.Flows = append(s.Flows, api.Flow{Peer: int(f.Peer), Sent: int64(f.Sent), Acked: int64(f.Acked), Received: int64(f.Received)})
+		s.Flows = append(s.Flows, api.Flow{
+			Peer: int(f.Peer), Sent: int64(f.Sent), Acked: int64(f.Acked), Received: int64(f.Received),
+		})
 	}
 	for _, m := range r.Outbox {
 		s.Outbox = append(s.Outbox, api.Message{To: int(m.To), Seq: m.Seq, Quantity: int64(m.Quantity)})
@@ -230,7 +263,7 @@ func auditShard(r *allocator.BucketReport) api.AuditShard {
 	return s
 }
 
-// Policy is the document of a policy, which has all but the safety stock.
+// PolicyDocument converts a policy to its API representation, which does not include the safety stock.
 func Policy(p *allocator.Policy) api.Policy {
 	late := api.LateConfirmRetake
 	if p.LateConfirm == allocator.LateConfirmReject {
@@ -255,11 +288,19 @@ func Policy(p *allocator.Policy) api.Policy {
 	}
 }
 
-// Summary is the document of a SKU in a list.
+// SummaryDocument converts a row of a SKU list to its API representation.
 func Summary(s *allocator.SKUSummary) api.SKUSummary {
 	return api.SKUSummary{
-		SKU: string(s.SKU), Name: s.Name, Version: s.Policy.PublicVersion(), Paused: s.Policy.Paused,
-		OnHand: int64(s.OnHand), Booked: int64(s.Booked), Short: int64(s.Short), SafetyStock: int64(s.Policy.SafetyStock), Policy: Policy(&s.Policy),
-		CreatedAt: api.Time(s.Created), UpdatedAt: api.Time(s.Updated),
+		SKU:         string(s.SKU),
+		Name:        s.Name,
+		Version:     s.Policy.PublicVersion(),
+		Paused:      s.Policy.Paused,
+		OnHand:      int64(s.OnHand),
+		Booked:      int64(s.Booked),
+		Short:       int64(s.Short),
+		SafetyStock: int64(s.Policy.SafetyStock),
+		Policy:      Policy(&s.Policy),
+		CreatedAt:   api.Time(s.Created),
+		UpdatedAt:   api.Time(s.Updated),
 	}
 }

@@ -10,34 +10,30 @@ import (
 )
 
 const (
-	// MaxWait limits how long a request may wait for units: buyers don't wait
-	// longer.
+	// MaxWait limits how long a request may wait for units. Buyers are not willing to wait longer.
 	MaxWait = 30 * time.Second
 
-	// maxWaiting limits the requests waiting for units. They
-	// have their own limit because they stay for up to MaxWait, and would soon
-	// fill maxInFlight. It is what one shard allows
-	// (line.MaxPatient), and more than returned units can serve in time. Each
-	// takes a connection and some 30 KB, 250 MB together.
+	// maxWaitingRequests limits the requests that wait for units. They have their own limit because they stay for
+	// up to MaxWait, and would soon use up maxInFlight. The value equals the limit of one shard
+	// (waitqueue.MaxPatient), and is more than released units can serve in time. Each request takes a connection
+	// and about 30 KB, or 250 MB in total.
 	maxWaiting = 8192
 
-	// tellMargin is how long before its deadline, at most a quarter of its time,
-	// a request stops waiting for units. That is enough to ask all shards and
-	// answer, so that it ends with a refusal instead of a timeout.
+	// waitDeadlineMargin is how long before its deadline a request stops waiting for units. It leaves time to query
+	// all shards and respond, so that the request ends with a rejection instead of a timeout.
 	tellMargin = 500 * time.Millisecond
 )
 
-// waiting counts the requests that wait for units. If a client leaves, its
-// request no longer counts as living, but its proposal stays at the shard until
-// it is served or its wait ends. Those have a limit of the same size, so that
-// clients that come and go can't fill the shards' lines.
+// waitLimiter limits the requests that wait for units. When a client disconnects, its request stops counting, but
+// its proposal stays in the shard's wait queue until it is served or its wait ends. Proposals are therefore limited
+// separately, to twice the limit, so that clients that keep reconnecting cannot fill the wait queues.
 type waiting struct {
 	limit  int64
-	living atomic.Int64 // requests whose client is waiting
-	open   atomic.Int64 // proposals that may wait, with or without a client
+	living atomic.Int64 // The waiting requests whose client is still connected.
+	open   atomic.Int64 // The proposals that may wait, with or without a client.
 }
 
-// enter takes places for n requests; false if there are none.
+// tryAcquire takes permits for n waiting requests. It returns false if that would exceed a limit.
 func (w *waiting) enter(n int64) bool {
 	if n == 0 {
 		return true
@@ -49,8 +45,9 @@ func (w *waiting) enter(n int64) bool {
 	return true
 }
 
-// times returns the deadline of a command that comes now, and until when it may wait for units (zero: not at all).
-// Without a deadline in ctx it is the default timeout after the wait.
+// proposalDeadlines returns the deadline of a command that is submitted now, and the end of its wait for units.
+// waitUntil is zero if wait is 0. If ctx has no deadline, the deadline is the default timeout after the end of the
+// wait.
 func times(ctx context.Context, now time.Time, wait time.Duration) (deadline, until time.Time) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -66,10 +63,9 @@ func times(ctx context.Context, now time.Time, wait time.Duration) (deadline, un
 	return deadline, until
 }
 
-// giveBack cancels a reservation that was made after its client had left. It is
-// only for requests without a key, whose reservation nobody could ever use. A
-// client with a key may retry, or may have the reservation already through
-// another router.
+// cancelAbandoned cancels a reservation that was created after its client had disconnected. It is only for requests
+// without an idempotency key, whose reservation the client could never find. A client with a key may retry, or may
+// already have received the reservation through another router.
 func (r *core) giveBack(resp shardrpc.Response) {
 	res, err := decided(resp)
 	if err != nil || res.Reservation.ID == (allocator.ReservationID{}) {
@@ -79,6 +75,6 @@ func (r *core) giveBack(resp shardrpc.Response) {
 	cancel := allocator.Cancel{ID: res.Reservation.ID}
 	r.dispatch.Propose(&shardrpc.Proposal{
 		Shard: cancel.ID.Shard, Command: encode(&cancel), Deadline: time.Now().Add(shardrpc.DefaultTimeout),
-		Done: func(shardrpc.Response) {}, // if it fails, the reservation expires
+		Done: func(shardrpc.Response) {}, // If the cancel fails, the reservation expires.
 	})
 }

@@ -15,18 +15,18 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// waits is a request for a unit that may wait.
+// waitingRequest returns a request for one unit of the SKU "a" that may wait for the given time.
 func waits(wait time.Duration, key string) api.ReserveBatchItem {
 	req := one("a", 1, key)
 	req.WaitMS = wait.Milliseconds()
 	return req
 }
 
-// TestWaitAndDeadline: a request's deadline limits its wait, with time left for a refusal.
-// Without a deadline the default timeout is added to the wait.
+// TestWaitAndDeadline checks that a request's deadline limits its wait, leaving time for a rejection. Without a
+// deadline, the default timeout is added to the wait.
 func TestWaitAndDeadline(t *testing.T) {
 	for _, row := range []struct {
-		timeout, wait   time.Duration // timeout 0: none
+		timeout, wait   time.Duration // A timeout of 0 means no deadline.
 		deadline, until time.Duration
 	}{
 		{0, 0, 2 * time.Second, 0},
@@ -46,7 +46,10 @@ func TestWaitAndDeadline(t *testing.T) {
 				synctest.Wait()
 				began := time.Now()
 				var got *shardrpc.Proposal
-				c.Misbehave(func(p *shardrpc.Proposal) fakeshards.Fault { got = p; return fakeshards.Fine })
+				c.Misbehave(func(p *shardrpc.Proposal) fakeshards.Fault {
+					got = p
+					return fakeshards.Fine
+				})
 				ctx := t.Context()
 				if row.timeout != 0 {
 					var cancel context.CancelFunc
@@ -67,21 +70,21 @@ func TestWaitAndDeadline(t *testing.T) {
 				}
 				// The dispatcher passes on a slightly earlier deadline.
 				if d := got.Deadline.Sub(began); d > row.deadline || d < row.deadline-60*time.Millisecond {
-					t.Errorf("%+v: the deadline is in %v", row, d)
+					t.Errorf("%+v: the proposal's deadline is in %v, want slightly less than %v", row, d, row.deadline)
 				}
 				until := time.Duration(0)
 				if !got.WaitUntil.IsZero() {
 					until = got.WaitUntil.Sub(began)
 				}
 				if until != row.until {
-					t.Errorf("%+v: waits for %v", row, until)
+					t.Errorf("%+v: the proposal waits for %v, want %v", row, until, row.until)
 				}
 			})
 		}
 	}
 }
 
-// TestWaitIsNoPartOfTheRequest: a retry with the same key may have another wait.
+// TestRetryMayChangeWait checks that a retry with the same key may have a different wait.
 func TestWaitIsNoPartOfTheRequest(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
@@ -89,12 +92,12 @@ func TestWaitIsNoPartOfTheRequest(t *testing.T) {
 	first := reserve(t, r, waits(MaxWait, "k"))
 	again := reserve(t, r, waits(0, "k"))
 	if !again.Replayed || again.Reservation.ID != first.Reservation.ID {
-		t.Errorf("first %+v, again %+v", first, again)
+		t.Errorf("the request returned %+v and its retry %+v, want a replay", first, again)
 	}
 }
 
-// inLine starts requests that wait until the cluster releases them, and returns when all
-// have arrived.
+// startWaitingRequests starts one request per key, which waits until the cluster releases it. It returns once all
+// requests have reached their shards. The channel receives each request's error.
 func inLine(ctx context.Context, t *testing.T, c *fakeCluster, r *Router, keys ...string) chan error {
 	t.Helper()
 	c.Misbehave(func(p *shardrpc.Proposal) fakeshards.Fault {
@@ -114,15 +117,15 @@ func inLine(ctx context.Context, t *testing.T, c *fakeCluster, r *Router, keys .
 	return ended
 }
 
-// settle lets everything arrive, in virtual time. synctest.Wait is not enough, because the
-// first node asked may not lead, and the next may be asked after a pause.
+// waitForDispatch lets all requests reach their shards, in virtual time. synctest.Wait is not enough, because the
+// first node may not be the leader, and the dispatcher may pause before it tries the next.
 func settle() {
 	time.Sleep(time.Second)
 	synctest.Wait()
 }
 
-// TestWhoWaitsTakesNobodysPlace: waiting requests have a limit of their own. Beyond it they
-// are refused at once, and others are served.
+// TestWaitingRequestsHaveSeparateLimit checks that waiting requests above their own limit are rejected immediately,
+// while other requests are served.
 func TestWhoWaitsTakesNobodysPlace(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 2)
@@ -131,15 +134,16 @@ func TestWhoWaitsTakesNobodysPlace(t *testing.T) {
 		ended := inLine(t.Context(), t, c, r, "1", "2", "3")
 		var u *Unavailable
 		if _, err := r.Reserve(t.Context(), waits(time.Second, "4")); !errors.As(err, &u) || !u.Waiting || !u.Local {
-			t.Errorf("one too many in line: %v", err)
+			t.Errorf("a waiting request above the limit returned %v, want a local *Unavailable with Waiting", err)
 		}
 		_, err := r.ReserveBatch(t.Context(), []api.ReserveBatchItem{waits(time.Second, "5"), one("a", 1, "6")})
-		if u = nil; !errors.As(err, &u) || !u.Waiting {
-			t.Errorf("a batch with one too many in line: %v", err)
+		u = nil
+		if !errors.As(err, &u) || !u.Waiting {
+			t.Errorf("a batch with a waiting request above the limit returned %v, want an *Unavailable with Waiting", err)
 		}
 		reserve(t, r, one("a", 1, "7"))
 		if got := metricValue(r.metrics.waiting); got != 3 {
-			t.Errorf("%v wait, by the metrics", got)
+			t.Errorf("the metric reports %v waiting requests, want 3", got)
 		}
 		c.Release()
 		for range 3 {
@@ -150,13 +154,13 @@ func TestWhoWaitsTakesNobodysPlace(t *testing.T) {
 		c.Misbehave(nil)
 		reserve(t, r, waits(time.Second, "8"))
 		if living, open := r.waiting.living.Load(), r.waiting.open.Load(); living != 0 || open != 0 || metricValue(r.metrics.waiting) != 0 {
-			t.Errorf("%d requests and %d proposals wait in the end", living, open)
+			t.Errorf("%d requests and %d proposals are still waiting, want 0 in both counters and in the metric", living, open)
 		}
 	})
 }
 
-// TestClientThatLeavesTheLine: its place is free at once. A reservation that it gets later
-// is canceled if it has no key, and kept otherwise.
+// TestWaitingClientDisconnects checks that a disconnect frees the request's permit immediately. A reservation that
+// the request gets later is canceled if it has no key, and kept otherwise.
 func TestClientThatLeavesTheLine(t *testing.T) {
 	for _, key := range []string{"", "key"} {
 		for _, batch := range []bool{false, true} {
@@ -174,7 +178,7 @@ func clientLeaves(t *testing.T, key string, batch bool) {
 	ctx, leave := context.WithCancel(t.Context())
 	var ended chan error
 	if batch {
-		inLine(ctx, t, c, r) // none yet
+		inLine(ctx, t, c, r) // Without keys, this only installs the fault.
 		ended = make(chan error, 1)
 		go func() {
 			out, err := r.ReserveBatch(ctx, []api.ReserveBatchItem{waits(MaxWait, key)})
@@ -187,18 +191,18 @@ func clientLeaves(t *testing.T, key string, batch bool) {
 	leave()
 	var unknown *UnknownOutcome
 	if err := <-ended; !errors.As(err, &unknown) {
-		t.Errorf("who left was told %v", err)
+		t.Errorf("the abandoned request returned %v, want an *UnknownOutcome", err)
 	}
 	if living, open := r.waiting.living.Load(), r.waiting.open.Load(); living != 0 || open != 1 {
-		t.Errorf("%d requests and %d proposals wait", living, open)
+		t.Errorf("%d requests and %d proposals are waiting, want 0 and 1", living, open)
 	}
-	next := inLine(t.Context(), t, c, r, "next") // there is room again
+	next := inLine(t.Context(), t, c, r, "next") // The permit is free again.
 	c.Release()
 	if err := <-next; err != nil {
-		t.Errorf("the next in line: %v", err)
+		t.Errorf("the next waiting request returned %v, want nil", err)
 	}
 	synctest.Wait()
-	want := allocator.Quantity(2) // the next one's, and the one left behind
+	want := allocator.Quantity(2) // The next request and the abandoned one each reserve a unit.
 	if key == "" {
 		want = 1
 	}
@@ -206,15 +210,15 @@ func clientLeaves(t *testing.T, key string, batch bool) {
 		t.Errorf("%d units are reserved, want %d", got, want)
 	}
 	if got := metricValue(r.metrics.abandoned); (got == 1) != (key == "") {
-		t.Errorf("%v were given back", got)
+		t.Errorf("%v abandoned reservations were canceled, want 1 only if the request has no key", got)
 	}
 	if open := r.waiting.open.Load(); open != 0 {
-		t.Errorf("%d proposals wait in the end", open)
+		t.Errorf("%d proposals are still waiting, want 0", open)
 	}
 }
 
-// TestClientsThatComeAndGoDoNotFillTheLines: the proposals that they leave behind are
-// limited.
+// TestAbandonedProposalsAreLimited checks that clients that keep disconnecting leave only a limited number of
+// proposals in the wait queues.
 func TestClientsThatComeAndGoDoNotFillTheLines(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		const limit = 4
@@ -232,14 +236,14 @@ func TestClientsThatComeAndGoDoNotFillTheLines(t *testing.T) {
 			}
 		}
 		if admitted != 2*limit {
-			t.Errorf("%d proposals were left in the lines, the bound is %d", admitted, 2*limit)
+			t.Errorf("%d proposals were left in the wait queues, want %d", admitted, 2*limit)
 		}
 		c.Release()
 	})
 }
 
-// TestBatchKnowsWhatCameBeforeTheClientLeft: answered items keep their answers, the others
-// are unknown.
+// TestAbandonedBatchKeepsResults checks that completed items keep their results when the client disconnects, and
+// that the others get an unknown outcome.
 func TestBatchKnowsWhatCameBeforeTheClientLeft(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 2)
@@ -257,14 +261,14 @@ func TestBatchKnowsWhatCameBeforeTheClientLeft(t *testing.T) {
 		out := <-got
 		var unknown *UnknownOutcome
 		if out[0].Err != nil || !errors.As(out[1].Err, &unknown) {
-			t.Errorf("%v, %v", out[0].Err, out[1].Err)
+			t.Errorf("the items returned %v and %v, want success and an unknown outcome", out[0].Err, out[1].Err)
 		}
 		c.Release()
 	})
 }
 
-// TestBatchIsNotTriedOnForWhoHasLeft: another router may have told the client that nothing
-// was done, so no attempt may follow.
+// TestAbandonedBatchIsNotRetried checks that no attempt follows a disconnect, because another router may have
+// reported to the client that nothing was applied.
 func TestBatchIsNotTriedOnForWhoHasLeft(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 1)
@@ -273,18 +277,21 @@ func TestBatchIsNotTriedOnForWhoHasLeft(t *testing.T) {
 		c.Misbehave(fakeshards.Always(fakeshards.LostRequest))
 		ctx, leave := context.WithCancel(t.Context())
 		got := make(chan []Outcome, 1)
-		go func() { out, _ := r.ReserveBatch(ctx, []api.ReserveBatchItem{one("a", 1, "k")}); got <- out }()
+		go func() {
+			out, _ := r.ReserveBatch(ctx, []api.ReserveBatchItem{one("a", 1, "k")})
+			got <- out
+		}()
 		<-time.After(300 * time.Millisecond)
 		leave()
 		var unknown *UnknownOutcome
 		if out := <-got; !errors.As(out[0].Err, &unknown) {
-			t.Errorf("got %v", out[0].Err)
+			t.Errorf("the abandoned item returned %v, want an *UnknownOutcome", out[0].Err)
 		}
 		before := c.Commands()
 		c.Misbehave(fakeshards.Always(fakeshards.Fine))
 		<-time.After(5 * time.Second)
 		if after := c.Commands(); after != before {
-			t.Error("it was done after its client had left")
+			t.Errorf("%d commands were applied after the client disconnected, want 0", after-before)
 		}
 	})
 }

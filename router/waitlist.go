@@ -10,12 +10,13 @@ import (
 	"stockade/router/api"
 )
 
-// offerTTL is how long units are held for who has waited for them, unless the request says otherwise: who gets the mail at
-// night reads it in the morning.
+// defaultOfferTTL is how long offered units stay reserved for a buyer on the waitlist, unless the request sets a
+// TTL. It lets a buyer who is notified at night respond the next day.
 const offerTTL = allocator.Millis(24 * 3600 * 1000)
 
-// Wait puts a buyer on the waiting list of a SKU. The answer is a reservation that holds nothing until units have come; if
-// there are any, it holds them at once. The refusals are those of ReserveAsync, and CodeWaitlistFull.
+// JoinWaitlist adds a buyer to the waitlist of a SKU. The result is a reservation that holds no units until some
+// are offered. If units are available, it reserves them immediately. It can be rejected like ReserveAsync, and with
+// CodeWaitlistFull.
 func (r *reservations) Wait(ctx context.Context, key string, req *api.WaitlistRequest) (res allocator.Result, err error) {
 	if err := r.upgraded(); err != nil {
 		return res, err
@@ -32,7 +33,8 @@ func (r *reservations) Wait(ctx context.Context, key string, req *api.WaitlistRe
 	}
 	wait := allocator.Wait(*cmd.(*allocator.Reserve))
 	wait.TTL = cmp.Or(wait.TTL, offerTTL)
-	wait.Body = r.hash.fingerprint(newBody(domainWait).text(wait.BuyerID).text(wait.Reference).number(int64(wait.TTL)).lines(wait.Lines))
+	wait.Body = r.hash.fingerprint(newBody(domainWait).
+		text(wait.BuyerID).text(wait.Reference).number(int64(wait.TTL)).lines(wait.Lines))
 	p.Command = wait.AppendTo(nil)
 	res, err = r.askAndWait(ctx, aReservation, p)
 	if err == nil {
@@ -41,13 +43,15 @@ func (r *reservations) Wait(ctx context.Context, key string, req *api.WaitlistRe
 	return res, err
 }
 
-// The anchor hears of who begins to wait at another shard some milliseconds later.
+// The anchor shard learns of a waitlist entry on another shard a few milliseconds late, so reading the position is
+// retried.
 const (
 	placeTries = 20
 	placePause = 10 * time.Millisecond
 )
 
-// findPlace notes where a reservation stands on the waiting list, if that can be found out.
+// fillWaitlistPosition sets the position of a reservation that is on a waitlist. The position stays 0 if it cannot
+// be read.
 func (r *core) findPlace(ctx context.Context, res *allocator.Reservation) {
 	if cmp.Or(res.StatusNow, res.Status) != allocator.StatusWaiting {
 		return

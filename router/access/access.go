@@ -1,5 +1,5 @@
-// Package access knows the bearer tokens of a cluster: it finds that of a request, and counts what is sent
-// with it. What a token may do is decided where the operations are, in package httpapi.
+// Package access authenticates API tokens and enforces their rate limits. Package httpapi decides which operations
+// a token may use.
 package access
 
 import (
@@ -19,58 +19,60 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// A token is the mark, its name and a random secret, as in stk_shop_L3KJ…; the name finds it in the table.
+// A token consists of a prefix, its name and a random secret, as in stk_shop_L3KJ…. The name is the key for the
+// lookup.
 const (
 	mark   = "stk_"
 	scheme = "Bearer "
 )
 
-// NewSecret makes the secret of a token: all of the text that its owner sends. The cluster gets the hash.
+// NewSecret generates the full text of a token, which its owner sends, and the hash that the cluster stores.
 func NewSecret(name string) (token string, hash []byte) {
 	token = mark + name + "_" + rand.Text()
 	sum := sha256.Sum256([]byte(token))
 	return token, sum[:]
 }
 
-// Control has the tokens of a cluster. It is safe for concurrent use.
+// Authenticator looks up the API tokens of a cluster. It is safe for concurrent use.
 type Control struct {
 	cluster func() *clusterconfig.Cluster
 	always  bool
 	now     atomic.Pointer[table]
 }
 
-// table is the tokens of a cluster by name. It does not change.
+// tokenTable indexes the tokens of one cluster configuration by name. It is immutable.
 type table struct {
 	of       *clusterconfig.Cluster
 	tokens   map[string]*Token
-	required bool // there is an administrator's
+	required bool // A token with the admin role exists.
 }
 
-// New makes a control. cluster gives the newest cluster that the process knows, the same pointer until there
-// is a newer one. With always, requests need a token in any case.
+// New returns an Authenticator. cluster must return the latest configuration that the process knows, as the same
+// pointer until the configuration changes. If alwaysRequired is true, requests need a token even before an admin
+// token exists.
 func New(cluster func() *clusterconfig.Cluster, always bool) *Control {
 	return &Control{cluster: cluster, always: always}
 }
 
-// Required reports whether requests need a token: always, or once there is an administrator's. So a cluster that
-// turns secure can give its clients their tokens before they need them.
+// Required reports whether requests need a token. Unless tokens are always required, that is the case once an admin
+// token exists. An operator can therefore give clients their tokens before enabling authentication.
 func (c *Control) Required() bool { return c.always || c.table().required }
 
-// Token is a token with what was sent lately.
+// Token is an API token together with its recent usage in this process.
 type Token struct {
 	clusterconfig.Token
-	policy string // value of the header RateLimit-Policy
-	sent   *rate.Limiter
-	used   atomic.Int64 // the last second
+	policy string        // The value of the RateLimit-Policy header.
+	sent   *rate.Limiter // It is nil if the token has no rate limit.
+	used   atomic.Int64  // The latest second that was passed to FirstUseInSecond.
 }
 
-// Mark tells a token from earlier ones of its name.
+// TokenID returns an identifier that distinguishes a token from earlier tokens with the same name.
 func Mark(t *clusterconfig.Token) string { return t.Name + " " + hex.EncodeToString(t.Hash[:4]) }
 
-// Ended reports whether the token's time is over.
+// IsExpired reports whether the token's expiry time has passed.
 func (t *Token) Ended() bool { return t.Ends != 0 && time.Now().UnixMilli() >= t.Ends }
 
-// FirstUse reports whether nobody has used the token in this second before.
+// FirstUseInSecond records a use of the token, and reports whether it is the first one in the given second.
 func (t *Token) FirstUse(second int64) bool {
 	return t.used.Load() < second && t.used.Swap(second) < second
 }
@@ -81,7 +83,7 @@ func (c *Control) Find(authorization string) *Token {
 		return nil
 	}
 	text := authorization[len(scheme):]
-	var room [128]byte // more than any token has
+	var room [128]byte // It is larger than any valid token, which avoids an allocation.
 	hash := sha256.Sum256(append(room[:0], text...))
 	name, _ := strings.CutPrefix(text[:max(0, strings.LastIndexByte(text, '_'))], mark)
 	t := c.table().tokens[name]
@@ -91,7 +93,8 @@ func (c *Control) Find(authorization string) *Token {
 	return t
 }
 
-// table gives the newest table, made anew when the cluster has changed.
+// currentTable returns the token table, and rebuilds it if the cluster configuration has changed. A token keeps its
+// rate limiter if its limit is unchanged.
 func (c *Control) table() *table {
 	cluster, old := c.cluster(), c.now.Load()
 	if old != nil && old.of == cluster {
@@ -110,18 +113,18 @@ func (c *Control) table() *table {
 		next.tokens[t.Name] = added
 		next.required = next.required || t.Role == clusterconfig.RoleAdmin
 	}
-	c.now.CompareAndSwap(old, next) // another request may have been faster
+	c.now.CompareAndSwap(old, next) // Another request may have stored a table first.
 	return next
 }
 
-// Quota is what is left to a token with a limit.
+// Quota is the state of a token's rate limit after a request.
 type Quota struct {
-	Policy    string        // value of the header RateLimit-Policy
-	Remaining int           // requests that may follow at once
-	Wait      time.Duration // until the next one is taken; 0: this one was
+	Policy    string        // The value of the RateLimit-Policy header.
+	Remaining int           // The number of requests that may follow immediately.
+	Wait      time.Duration // The time until a request is allowed. It is 0 if this one was allowed.
 }
 
-// Take counts a request; false: the token has no limit.
+// TakeQuota counts a request against the token's rate limit. It returns false if the token has no limit.
 func (t *Token) Take() (q Quota, limited bool) {
 	if t.sent == nil {
 		return q, false
@@ -136,21 +139,21 @@ func (t *Token) Take() (q Quota, limited bool) {
 	return q, true
 }
 
-// Charge counts further requests that came with one that was taken: the items of a batch. They may be more
-// than are left; then the next request has to wait longer.
+// Charge counts the additional items of an admitted batch against the rate limit. If they exceed the remaining
+// quota, the next request has to wait longer.
 func (t *Token) Charge(n int) {
 	for ; t.sent != nil && n > 0; n -= t.Limit {
 		t.sent.ReserveN(time.Now(), min(n, t.Limit))
 	}
 }
 
-// For reports whether the token is good for a SKU.
+// AllowsSKU reports whether the SKU has the prefix to which the token is restricted.
 func (t *Token) For(sku string) bool { return strings.HasPrefix(sku, t.SKUPrefix) }
 
-// roles are in the order in which each may do what the one before may.
+// rolesByPrivilege lists the roles in ascending order. Each role includes the permissions of those before it.
 var roles = []clusterconfig.Role{clusterconfig.RoleRead, clusterconfig.RoleSell, clusterconfig.RoleStock, clusterconfig.RoleAdmin}
 
-// Has reports whether the token has a role or one that may do more.
+// HasRole reports whether the token has the given role or a more privileged one.
 func (t *Token) Has(role clusterconfig.Role) bool {
 	return slices.Index(roles, t.Role) >= slices.Index(roles, role)
 }

@@ -9,7 +9,7 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// world is a cluster with a token of each kind, whose secrets are by name.
+// newTestCluster returns a cluster configuration with three kinds of token, and their secrets by name.
 func world() (cluster *clusterconfig.Cluster, secrets map[string]string) {
 	cluster, secrets = &clusterconfig.Cluster{}, make(map[string]string)
 	for _, t := range []clusterconfig.Token{
@@ -27,7 +27,7 @@ func TestFind(t *testing.T) {
 	for name, secret := range secrets {
 		for _, scheme := range []string{"Bearer ", "bearer "} {
 			if got := c.Find(scheme + secret); got == nil || got.Name != name {
-				t.Errorf("%s %s: %+v", scheme, secret, got)
+				t.Errorf("Find(%q) returned %+v, want the token %s", scheme+secret, got, name)
 			}
 		}
 	}
@@ -39,23 +39,23 @@ func TestFind(t *testing.T) {
 		"unknown":         "Bearer " + strings.Replace(shop, "shop", "shap", 1), "garbage": "Bearer _",
 	} {
 		if got := c.Find(header); got != nil {
-			t.Errorf("%s: %s", name, got.Name)
+			t.Errorf("%s: Find returned the token %s, want nil", name, got.Name)
 		}
 	}
 	with := "Bearer " + shop
 	if n := testing.AllocsPerRun(100, func() { c.Find(with) }); n != 0 {
-		t.Errorf("finding a token takes %v allocations", n)
+		t.Errorf("Find makes %v allocations, want 0", n)
 	}
 	cluster = &clusterconfig.Cluster{Tokens: cluster.Tokens[:1]}
 	if c.Find(with) != nil || c.Find("Bearer "+secrets["a_b"]) == nil {
-		t.Error("a change of the tokens does not count")
+		t.Error("after a token was deleted, Find must return only the remaining token, but did not")
 	}
 	if !c.Required() {
-		t.Error("there is an administrator's token, and none is required")
+		t.Error("Required returned false although an admin token exists, want true")
 	}
 	cluster = &clusterconfig.Cluster{Tokens: []clusterconfig.Token{{Name: "shop", Role: clusterconfig.RoleSell}}}
 	if c.Required() || !New(func() *clusterconfig.Cluster { return cluster }, true).Required() {
-		t.Error("without an administrator's token, one is required, or not if it always is")
+		t.Error("without an admin token, Required must equal the alwaysRequired argument, but did not")
 	}
 }
 
@@ -64,17 +64,17 @@ func TestRolesAndSKUs(t *testing.T) {
 	for has, all := range may {
 		for need := range may {
 			if got := (&Token{Token: clusterconfig.Token{Role: has}}).Has(need); got != strings.Contains(all, string(need)) {
-				t.Errorf("%s has %s: %v", has, need, got)
+				t.Errorf("the role %s includes %s: %v, want %v", has, need, got, !got)
 			}
 		}
 	}
 	scoped := &Token{Token: clusterconfig.Token{SKUPrefix: "w:"}}
 	if !scoped.For("w:1") || scoped.For("w") || scoped.For("") || !new(Token).For("w") {
-		t.Error("a token's prefix does not count")
+		t.Error("a token must allow exactly the SKUs that have its prefix, but did not")
 	}
 }
 
-// TestLimit: a token may send as many at once as in a second, and a batch counts as its items.
+// TestRateLimit checks that a token may use one second's quota in a burst, and that each item of a batch counts.
 func TestLimit(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		cluster, secrets := world()
@@ -85,29 +85,29 @@ func TestLimit(t *testing.T) {
 		}
 		for left := 9; left >= 0; left-- {
 			if q := take(); q.Remaining != left || q.Wait != 0 || q.Policy != `"requests";q=10;w=1` {
-				t.Fatalf("%+v, not %d left", q, left)
+				t.Fatalf("the quota is %+v, want %d remaining and no wait", q, left)
 			}
 		}
 		if q := take(); q.Remaining != 0 || q.Wait != 100*time.Millisecond {
-			t.Errorf("one too many: %+v", q)
+			t.Errorf("above the limit, the quota is %+v, want a wait of 100ms", q)
 		}
 		changed := *cluster
-		cluster = &changed // what was sent still counts
+		cluster = &changed // The used quota must survive a configuration change.
 		time.Sleep(100 * time.Millisecond)
 		if q := take(); q.Wait != 0 {
-			t.Errorf("after the wait: %+v", q)
+			t.Errorf("after the wait, the quota is %+v, want no wait", q)
 		}
 		c.Find("Bearer " + secrets["shop"]).Charge(24)
 		if q := take(); q.Wait != 2500*time.Millisecond {
-			t.Errorf("after a batch: %+v", q)
+			t.Errorf("after a batch, the quota is %+v, want a wait of 2.5s", q)
 		}
 		if _, limited := c.Find("Bearer " + secrets["watch"]).Take(); limited {
-			t.Error("a token without a limit has one")
+			t.Error("a token without a rate limit is reported as limited")
 		}
 	})
 }
 
-// BenchmarkFind is what a token costs each request.
+// BenchmarkFind measures the cost of authenticating a request.
 func BenchmarkFind(b *testing.B) {
 	cluster, secrets := world()
 	c, with := New(func() *clusterconfig.Cluster { return cluster }, false), "Bearer "+secrets["watch"]

@@ -1,6 +1,8 @@
-// Package diagnose judges what a cluster says of itself: what is wrong, what that means for buyers, and what helps. It
-// is pure. `stockade doctor`, `stockade cluster status`, the console and readiness all go by it, and alerts have the
-// same limits (deploy/dashboards holds them together).
+// Package diagnose finds problems in a cluster's status. Each finding states what is wrong, how it affects buyers,
+// and what to do. The package performs no I/O.
+//
+// `stockade doctor`, `stockade cluster status`, the console and the readiness check all use it. The alert rules use
+// the same thresholds, which deploy/dashboards keeps in sync.
 package diagnose
 
 import (
@@ -11,23 +13,26 @@ import (
 	"stockade/router/api"
 )
 
-// Beyond these limits something is wrong.
+// A value beyond one of these thresholds is reported as a problem.
 const (
-	// FarBehind is how many committed entries a replica may still have to apply and stand in for another one: half a
-	// second at the thousand entries a second that a shard makes under load.
+	// MaxReplicaLag is the number of committed entries that a replica may have left to apply and still be able to
+	// take over from another. It equals half a second at the thousand entries per second that a shard commits under
+	// load.
 	FarBehind = 512
-	// MemoryFilling is the part of a node's memory for reservations from which somebody should know.
+	// MemoryWarningRatio is the used fraction of a node's memory for reservations that triggers a warning.
 	MemoryFilling = 0.7
-	LeastFree     = 0.1 // of a disk
-	MostOffset    = 500 * time.Millisecond
-	SlowWrite     = 0.1 // seconds for a write to the log; one of its buckets
-	CertsLeft     = 14 * 24 * time.Hour
-	CertsNearly   = 2 * 24 * time.Hour // from then on it is urgent: no process starts without them
-	OldBackup     = 24 * time.Hour
-	ExpiryLag     = 5 * time.Second
+	LeastFree     = 0.1                    // The fraction of a disk that must be free.
+	MostOffset    = 500 * time.Millisecond // The largest acceptable difference between clocks.
+	// The duration of a slow WAL write. It must be a histogram bucket boundary.
+	SlowWrite = 0.1
+	CertsLeft = 14 * 24 * time.Hour // The remaining certificate lifetime that triggers a warning.
+	// The remaining lifetime that is urgent, because no process starts with an expired certificate.
+	CertsNearly = 2 * 24 * time.Hour
+	OldBackup   = 24 * time.Hour  // The age at which the latest backup counts as outdated.
+	ExpiryLag   = 5 * time.Second // How late reservations may be expired.
 )
 
-// What doctor calls its checks of these findings.
+// These constants are the names of the checks under which `stockade doctor` lists the findings.
 const (
 	nodes      = "nodes"
 	versions   = "versions"
@@ -38,7 +43,8 @@ const (
 	memory     = "memory"
 )
 
-// Of lists what is wrong with a cluster, the worst first, and in the end what is good to know. Each sentence begins with what it means for buyers.
+// Findings returns the problems of a cluster, the most severe first and informational notes last. Each description
+// begins with the effect on buyers.
 func Of(v *api.Cluster) (found []api.Trouble) {
 	if out := Outage(v); out != nil {
 		found = append(found, *out)
@@ -59,7 +65,7 @@ func Of(v *api.Cluster) (found []api.Trouble) {
 	return found
 }
 
-// WorstFirst sorts findings.
+// SortBySeverity sorts findings in place: severe problems, then warnings, then notes.
 func WorstFirst(found []api.Trouble) {
 	rank := func(t api.Trouble) int {
 		switch {

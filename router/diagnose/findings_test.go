@@ -9,7 +9,7 @@ import (
 	"stockade/router/api"
 )
 
-// wellCluster is what GET /v1/cluster tells of three nodes that are well.
+// healthyCluster is the response of GET /v1/cluster for three healthy nodes.
 const wellCluster = `{"cluster_id": "c", "failure_tolerance": 1, "format": 4, "nodes": [
 	{"id": "a", "alive": true, "version": "1.0", "format": 4}, {"id": "b", "alive": true, "version": "1.0", "format": 4}, {"id": "c", "alive": true, "version": "1.0", "format": 4}],
 	"shards": [
@@ -18,7 +18,7 @@ const wellCluster = `{"cluster_id": "c", "failure_tolerance": 1, "format": 4, "n
 		{"node": "c", "applied_index": 8999, "applied": 7999, "hash": "02"}]},
 	{"shard": 1, "leader": "b", "voters": ["a", "b", "c"], "commit_index": 7, "replicas": [{"node": "a"}, {"node": "b"}, {"node": "c"}]}]}`
 
-// TestOf changes one thing after the other of a cluster that is well.
+// TestFindings applies one problem at a time to a healthy cluster and checks the findings.
 func TestOf(t *testing.T) {
 	down := func(v *api.Cluster, ids string) {
 		for i := range v.Nodes {
@@ -35,23 +35,24 @@ func TestOf(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		change func(*api.Cluster)
-		want   []string // how bad, check, and the sentence, of each finding
+		// The severity, the check and the start of the description of each finding.
+		want []string
 	}{
-		"nothing":                        {func(*api.Cluster) {}, nil},
-		"one node, as it was asked for":  {func(v *api.Cluster) { v.Nodes, v.Shards, v.FailureTolerance = v.Nodes[:1], nil, 0 }, nil},
+		"healthy":                        {func(*api.Cluster) {}, nil},
+		"a single-node cluster":          {func(v *api.Cluster) { v.Nodes, v.Shards, v.FailureTolerance = v.Nodes[:1], nil, 0 }, nil},
 		"a node is down":                 {func(v *api.Cluster) { down(v, "b") }, []string{"warning nodes Sales continue, but node b is down."}},
 		"an election":                    {func(v *api.Cluster) { leaderless(v, 0) }, []string{"severe shards Sales are unavailable on 1 of 2 active shards: shard 0 has no leader."}},
 		"a node is down and led a shard": {func(v *api.Cluster) { down(v, "b"); leaderless(v, 1) }, []string{"severe nodes Sales are unavailable on 1 of 2 active shards: node b is down, and shard 1 has no leader."}},
 		"majority lost":                  {func(v *api.Cluster) { down(v, "bc"); leaderless(v, 0, 1) }, []string{"severe nodes All sales are unavailable: nodes b and c are down."}},
 		"idle shard without a leader": {func(v *api.Cluster) { v.Shards[1].Idle = true; leaderless(v, 1) },
 			[]string{"warning shards Sales continue, but backups are unavailable: shard 1 has no leader."}},
-		"a replica is filled": {func(v *api.Cluster) { v.FailureTolerance = 0 }, []string{"warning shards Sales continue, but any node failure would interrupt them"}},
+		"a replica is being rebuilt": {func(v *api.Cluster) { v.FailureTolerance = 0 }, []string{"warning shards Sales continue, but any node failure would interrupt them"}},
 		"a replica lags": {func(v *api.Cluster) { v.Shards[0].Replicas[1].AppliedIndex = 9000 - FarBehind - 1 },
 			[]string{"warning replicas Sales continue, but node b is too far behind to take over from another node: it has 513 unapplied log entries in shard 0."}},
 		"a replica lags a little": {func(v *api.Cluster) { v.Shards[0].Replicas[1].AppliedIndex = 9000 - FarBehind }, nil},
 		"replicas differ": {func(v *api.Cluster) { v.Shards[0].Replicas[0].Hash = "03" },
 			[]string{"severe invariants Responses may be incorrect: the replicas of shard 0 on a and b have different states"}},
-		"a node ended itself": {func(v *api.Cluster) { v.Nodes[1].Fault = &api.Fault{Reason: "shard 3: it is damaged"} },
+		"a node exited with a fault": {func(v *api.Cluster) { v.Nodes[1].Fault = &api.Fault{Reason: "shard 3: it is damaged"} },
 			[]string{"severe invariants Node b exited to avoid returning incorrect results: shard 3: it is damaged."}},
 		"a disk is damaged": {func(v *api.Cluster) { down(v, "b"); v.Nodes[1].Fault = &api.Fault{Reason: "it is damaged", Data: true} },
 			[]string{"severe nodes Node b exited to avoid returning incorrect results: it is damaged.", "warning nodes Sales continue, but node b is down."}},
@@ -77,7 +78,7 @@ func TestOf(t *testing.T) {
 		c.change(&v)
 		found := Of(&v)
 		if len(found) != len(c.want) {
-			t.Errorf("%s: %+v", name, found)
+			t.Errorf("%s: the findings are %+v, want %q", name, found, c.want)
 			continue
 		}
 		for i, f := range found {
@@ -89,39 +90,41 @@ func TestOf(t *testing.T) {
 				level = "note"
 			}
 			if got := level + " " + f.Check + " " + f.What; !strings.HasPrefix(got, c.want[i]) || f.Do == "" || f.Command == "" {
-				t.Errorf("%s: %q with %q and %q, want %q", name, got, f.Do, f.Command, c.want[i])
+				t.Errorf("%s: got %q with the advice %q and the command %q, want %q with both set", name, got, f.Do, f.Command, c.want[i])
 			}
 			if _, err := os.Stat("../../docs/runbooks/" + f.Runbook + ".md"); f.Runbook != "" && err != nil {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: looking for the runbook returned %v, want the file to exist", name, err)
 			}
 		}
 	}
 }
 
-// TestSince: buyers wait since there is no leader, and not since the first node went down.
+// TestOutageStartTime checks that an outage dates from the loss of the leader, not from the first node failure.
 func TestSince(t *testing.T) {
 	leader := "a"
 	v := api.Cluster{Nodes: []api.Node{{ID: "a", Alive: true}, {ID: "b", Seen: 10}, {ID: "c", Seen: 50}}, Shards: []api.Shard{{Voters: []string{"a", "b", "c"}, LeaderSince: 51}}}
 	if got := Outage(&v).Since; got != 51 {
-		t.Errorf("nobody can buy since %d", got)
+		t.Errorf("without a leader, the outage starts at %d, want 51", got)
 	}
 	v.Shards[0].Leader = &leader
 	if got := Outage(&v).Since; got != 10 {
-		t.Errorf("a node is down since %d", got)
+		t.Errorf("with a leader, the outage starts at %d, want 10", got)
 	}
 }
 
-// TestAllJournalsMovedAway: no election helps then.
+// TestOutageWithLostLogs checks the advice for a shard in which too many replicas have lost their logs to hold an
+// election.
 func TestAllJournalsMovedAway(t *testing.T) {
 	v := api.Cluster{Shards: []api.Shard{{Replicas: []api.Replica{{Node: "a"}, {Node: "b", Rebuilding: true}, {Node: "c", Rebuilding: true}}}}}
 	if out := Outage(&v); !strings.Contains(out.Do, "put back") || len(out.Nodes) != 2 {
-		t.Errorf("%+v", out)
+		t.Errorf("Outage returned %+v, want advice to put back the directories of 2 nodes", out)
 	}
 }
 
-// TestWhoIsDownMayBeCutOff: the others can't tell, and to start it does not help then.
+// TestOutageMentionsNetwork checks that the advice covers a network partition, which other nodes cannot distinguish
+// from a stopped node.
 func TestWhoIsDownMayBeCutOff(t *testing.T) {
 	if out := Outage(&api.Cluster{Nodes: []api.Node{{ID: "a", Alive: true}, {ID: "b"}}}); !strings.Contains(out.Do, "check its network") {
-		t.Errorf("%+v", out)
+		t.Errorf("Outage returned %+v, want advice to check the network", out)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"stockade/router/api"
 )
 
-// ofNode judges what a node says of itself.
+// nodeFindings returns the problems in a node's own status: a fault, memory pressure, or being drained.
 func ofNode(n *api.Node) (found []api.Trouble) {
 	on := []string{n.ID}
 	switch {
@@ -27,7 +27,7 @@ func ofNode(n *api.Node) (found []api.Trouble) {
 		})
 	}
 	if !n.Alive {
-		return found // the rest is of its last report
+		return found // The other fields come from an outdated report.
 	}
 	switch {
 	case n.MemoryUsed >= 1:
@@ -53,11 +53,11 @@ func ofNode(n *api.Node) (found []api.Trouble) {
 	return found
 }
 
-// mixedVersions looks for an upgrade that is not finished.
+// upgradeFindings reports an upgrade that is in progress or not yet finalized.
 func mixedVersions(v *api.Cluster) []api.Trouble {
 	by := make(map[string][]string)
 	for i := range v.Nodes {
-		if n := &v.Nodes[i]; n.Version != "" { // else it has never answered
+		if n := &v.Nodes[i]; n.Version != "" { // A node without a version has never responded.
 			by[n.Version] = append(by[n.Version], n.ID)
 		}
 	}
@@ -80,7 +80,7 @@ func mixedVersions(v *api.Cluster) []api.Trouble {
 	}}
 }
 
-// wayBack says that the cluster can use a newer format, and does not yet.
+// rollbackWindowFindings returns a note if all nodes support a newer format that the cluster does not use yet.
 func wayBack(v *api.Cluster) []api.Trouble {
 	if NewestFormat(v) == v.Format {
 		return nil
@@ -96,7 +96,7 @@ func wayBack(v *api.Cluster) []api.Trouble {
 	}}
 }
 
-// NewestFormat is the newest format that any node knows, or that the cluster uses.
+// NewestFormat returns the newest format that any node supports or that the cluster uses.
 func NewestFormat(v *api.Cluster) int {
 	newest := v.Format
 	for i := range v.Nodes {
@@ -105,7 +105,8 @@ func NewestFormat(v *api.Cluster) int {
 	return newest
 }
 
-// AwaitsFormat says which nodes keep the cluster from using the newest format; "": none.
+// UpgradeBlockers returns a sentence that names the nodes that prevent the switch to the newest format. It returns
+// "" if there are none.
 func AwaitsFormat(v *api.Cluster) string {
 	newest := NewestFormat(v)
 	var missing []string

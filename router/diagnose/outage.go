@@ -8,10 +8,11 @@ import (
 	"stockade/router/api"
 )
 
-// startNode starts a node that was installed as docs/operations/deployment.md describes.
+// startNodeCommand starts a node that was installed as docs/operations/deployment.md describes.
 const startNode = "systemctl start stockade@node"
 
-// Spare is how many more nodes of a shard may fail before it has no majority; negative if it has none now.
+// SpareVoters returns how many more voters of a shard can fail before it loses its quorum. The result is negative
+// if the shard has no quorum.
 func Spare(v *api.Cluster, s *api.Shard) int {
 	spare := -(len(s.Voters)/2 + 1)
 	for i := range v.Nodes {
@@ -22,7 +23,7 @@ func Spare(v *api.Cluster, s *api.Shard) int {
 	return spare
 }
 
-// Selling are the shards that have stock, the first ones.
+// ActiveShards returns the active shards, which always come first in the list.
 func Selling(v *api.Cluster) []api.Shard {
 	idle := slices.IndexFunc(v.Shards, func(s api.Shard) bool { return s.Idle })
 	if idle < 0 {
@@ -31,8 +32,9 @@ func Selling(v *api.Cluster) []api.Shard {
 	return v.Shards[:idle]
 }
 
-// Outage tells in one sentence which nodes are down and which shards have no leader, and what that means for buyers: all
-// shards that lack a leader then lack it for the same reason. It is nil if there is none.
+// Outage returns one finding that names the nodes that are down, the shards without a leader, and the effect on
+// buyers. One finding is enough, because shards that lack a leader at the same time do so for the same reason. It
+// returns nil if there is no outage.
 func Outage(v *api.Cluster) *api.Trouble {
 	down, t := silent(v)
 	without := leaderless(v)
@@ -40,7 +42,7 @@ func Outage(v *api.Cluster) *api.Trouble {
 		return nil
 	}
 	selling := Selling(v)
-	waiting := 0 // of the shards that sell
+	waiting := 0 // The number of active shards without a leader.
 	since := api.Time(0)
 	for _, s := range without {
 		since = earlier(since, s.LeaderSince)
@@ -48,7 +50,8 @@ func Outage(v *api.Cluster) *api.Trouble {
 			waiting++
 		}
 	}
-	if since != 0 { // a node may have been down for long before
+	// Prefer the loss of a leader, because a node may have been down long before.
+	if since != 0 {
 		t.Since = since
 	}
 	switch {
@@ -70,21 +73,27 @@ func Outage(v *api.Cluster) *api.Trouble {
 	return t
 }
 
-// advise tells what helps against an outage.
+// addOutageAdvice fills in the check, the affected nodes, the command and the advice of an outage finding.
 func advise(t *api.Trouble, v *api.Cluster, down []string, without []*api.Shard) {
 	if empty := emptied(without); empty != nil {
-		t.Check, t.Nodes, t.Command = shards, empty, "ls /var/lib/stockade"
+		t.Check = shards
+		t.Nodes = empty
+		t.Command = "ls /var/lib/stockade"
 		t.Do = "Too many replicas have lost their logs to elect a leader that could rebuild them. Stop these nodes, put back the directories that were moved away, and start the nodes. If those directories are lost, restore a backup."
 		return
 	}
 	if len(down) == 0 {
-		t.Check, t.Nodes, t.Command = shards, without[0].Voters, "journalctl -u stockade@node -n 100"
+		t.Check = shards
+		t.Nodes = without[0].Voters
+		t.Command = "journalctl -u stockade@node -n 100"
 		t.Do = "A new leader is normally elected within two seconds. If this persists, check the node logs, and check whether fsync takes longer than 0.2 s."
 		return
 	}
-	t.Check, t.Nodes, t.Command = nodes, down, startNode
+	t.Check = nodes
+	t.Nodes = down
+	t.Command = startNode
 	if slices.ContainsFunc(v.Nodes, func(n api.Node) bool { return !n.Alive && n.Fault != nil && n.Fault.Data }) {
-		t.Command = "journalctl -u stockade@node -n 100" // it would end again
+		t.Command = "journalctl -u stockade@node -n 100" // A node with damaged data would exit again after a start.
 	}
 	switch {
 	case slices.ContainsFunc(without, func(s *api.Shard) bool { return Spare(v, s) < 0 }):
@@ -102,7 +111,8 @@ func advise(t *api.Trouble, v *api.Cluster, down []string, without []*api.Shard)
 	}
 }
 
-// emptied names the nodes whose replicas are so many of a shard that it can't elect who would fill them.
+// nodesBlockingElection finds a shard in which so many replicas have lost their logs that no leader can be elected
+// to rebuild them. It returns the nodes of those replicas, or nil.
 func emptied(without []*api.Shard) []string {
 	for _, s := range without {
 		var empty []string
@@ -118,12 +128,14 @@ func emptied(without []*api.Shard) []string {
 	return nil
 }
 
-// silent names the nodes that don't answer, and begins a finding with the time of the first.
+// downNodes returns the nodes that do not respond, and a new finding that is dated to the earliest of their
+// failures.
 func silent(v *api.Cluster) (down []string, t *api.Trouble) {
 	t = new(api.Trouble)
 	for i := range v.Nodes {
 		if n := &v.Nodes[i]; !n.Alive {
-			down, t.Since = append(down, n.ID), earlier(t.Since, n.Seen)
+			down = append(down, n.ID)
+			t.Since = earlier(t.Since, n.Seen)
 		}
 	}
 	return down, t
@@ -138,7 +150,8 @@ func leaderless(v *api.Cluster) (without []*api.Shard) {
 	return without
 }
 
-// cause names the nodes that are down, and shards without a leader unless that are all.
+// describeOutage names the nodes that are down and the shards without a leader. It omits the shards if nodes are
+// down and no shard has a leader.
 func cause(v *api.Cluster, down []string, without []*api.Shard) string {
 	var words []string
 	switch last := len(down) - 1; {
@@ -161,7 +174,7 @@ func cause(v *api.Cluster, down []string, without []*api.Shard) string {
 	return strings.Join(words, ", and ")
 }
 
-// earlier is the earlier of two times, of which either may not be known.
+// earlierKnownTime returns the earlier of two times. It ignores a time of 0, which means unknown.
 func earlier(a, b api.Time) api.Time {
 	if a == 0 || b != 0 && b < a {
 		return b

@@ -6,8 +6,8 @@ import (
 	"stockade/router/api"
 )
 
-// spare looks whether one more failure would stop sales while all nodes answer. A cluster of one or two can never spare
-// any.
+// failureToleranceFindings reports that one node failure would interrupt sales although all nodes are up. It
+// ignores clusters of one or two nodes, which can never tolerate a failure.
 func spare(v *api.Cluster) []api.Trouble {
 	if v.FailureTolerance > 0 || len(v.Nodes) < 3 {
 		return nil
@@ -19,10 +19,10 @@ func spare(v *api.Cluster) []api.Trouble {
 	}}
 }
 
-// Lag is how many committed entries a replica still has to apply.
+// Lag returns how many committed entries a replica still has to apply.
 func Lag(committed, applied uint64) uint64 { return committed - min(applied, committed) }
 
-// lagging looks for shards of which a node lacks much.
+// lagFindings reports the shards in which a node's replica is more than MaxReplicaLag entries behind.
 func lagging(v *api.Cluster, node string) []api.Trouble {
 	var behind []int
 	lacks := uint64(0)
@@ -30,7 +30,8 @@ func lagging(v *api.Cluster, node string) []api.Trouble {
 		s := &v.Shards[i]
 		for _, r := range s.Replicas {
 			if lag := Lag(s.CommitIndex, r.AppliedIndex); r.Node == node && s.Leader != nil && lag > FarBehind {
-				behind, lacks = append(behind, s.Shard), lacks+lag
+				behind = append(behind, s.Shard)
+				lacks += lag
 			}
 		}
 	}
@@ -44,11 +45,11 @@ func lagging(v *api.Cluster, node string) []api.Trouble {
 	}}
 }
 
-// differing looks for replicas that have applied the same commands with another result.
+// divergenceFindings reports replicas that have different state hashes after applying the same commands.
 func differing(v *api.Cluster) (found []api.Trouble) {
 	for i := range v.Shards {
 		s := &v.Shards[i]
-		first := make(map[uint64]*api.Replica) // by commands applied
+		first := make(map[uint64]*api.Replica) // The key is the number of applied commands.
 		for j := range s.Replicas {
 			r := &s.Replicas[j]
 			other := first[r.Applied]
@@ -59,7 +60,8 @@ func differing(v *api.Cluster) (found []api.Trouble) {
 			if other.Hash == r.Hash {
 				continue
 			}
-			wrong := r.Node // more likely: who leads is what buyers are told
+			// Suggest replacing a follower, because clients have seen the leader's state.
+			wrong := r.Node
 			if s.Leader != nil && *s.Leader == wrong {
 				wrong = other.Node
 			}

@@ -9,13 +9,15 @@ import (
 	"stockade/router/api"
 )
 
-// ofZones looks for zones that can't fail without stopping a shard. Who names only one has asked for no more.
+// zoneFindings reports zones whose failure would cost a shard its quorum, and nodes without a zone. It reports
+// nothing if all nodes are in one zone, because the operator then expects no zone redundancy.
 func ofZones(v *api.Cluster) []api.Trouble {
-	of := make(map[string]string) // by node
+	of := make(map[string]string)
 	unnamed := make([]string, 0, len(v.Nodes))
 	for i := range v.Nodes {
 		n := &v.Nodes[i]
-		if of[n.ID] = n.Zone; n.Zone == "" {
+		of[n.ID] = n.Zone
+		if n.Zone == "" {
 			unnamed = append(unnamed, n.ID)
 		}
 	}
@@ -29,12 +31,13 @@ func ofZones(v *api.Cluster) []api.Trouble {
 			Do:   "Set a zone on each of these nodes, and restart them one at a time.",
 		}}
 	}
-	needs := make(map[string][]int) // shards, by the zone that has a majority of their voters
+	needs := make(map[string][]int) // For each zone, the shards that have no quorum without it.
 	for _, s := range v.Shards {
 		voters := make(map[string]int)
 		for _, node := range s.Voters {
 			if zone := of[node]; zone != "" {
-				if voters[zone]++; voters[zone] == (len(s.Voters)+1)/2 {
+				voters[zone]++
+				if voters[zone] == (len(s.Voters)+1)/2 {
 					needs[zone] = append(needs[zone], s.Shard)
 				}
 			}

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// instant answers at once, like a router that refuses from levels.
+// instantHandler responds immediately, like a router that rejects a request from its cached levels.
 type instant struct{ body []byte }
 
 func (h *instant) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -44,7 +44,7 @@ func BenchmarkRequest(b *testing.B) {
 			c := server(b).dial(b)
 			send(b, c, request)
 			answer := make([]byte, 1<<10)
-			n, err := c.Read(answer) // all answers have the same length
+			n, err := c.Read(answer) // All responses have the same length.
 			if err != nil {
 				b.Fatal(err)
 			}

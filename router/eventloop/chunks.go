@@ -4,15 +4,16 @@ import "errors"
 
 var errChunks = errors.New("malformed chunked encoding")
 
-// chunks finds the end of a chunked body while its bytes are forwarded. Like parseHead it
-// requires CR LF. The zero value is at the start of a body.
+// chunkScanner finds the end of a chunked body while its bytes are forwarded. Like parseHead, it requires CR LF
+// line endings. The zero value is at the start of a body.
 type chunks struct {
-	part  chunkPart
-	size  uint64 // of the chunk, or its remaining bytes
-	chars int    // length of the chunk's size and extension, or of all trailers
+	part chunkPart
+	size uint64 // The size of the current chunk, or its remaining bytes.
+	// The length so far of the chunk's size and extension, or of all trailers.
+	chars int
 }
 
-// chunkPart is a position within a chunked body.
+// chunkState is the part of a chunked body that the scanner expects next.
 type chunkPart uint8
 
 const (
@@ -22,7 +23,7 @@ const (
 	chunkData
 	chunkDataCR
 	chunkDataLF
-	trailerStart // of a line
+	trailerStart // The start of a trailer line, or of the final empty line.
 	trailerName
 	trailerLine
 	trailerLF
@@ -31,19 +32,20 @@ const (
 )
 
 const (
-	maxSizeDigits = 15 // more than any body has
-	// maxUseless limits ignored data: a chunk's extension, and the trailers.
+	maxSizeDigits = 15 // This many hexadecimal digits exceed the size of any body.
+	// maxIgnoredBytes limits the length of a chunk's extension, and of all trailers. The server ignores both.
 	maxUseless = 1024
 )
 
-// take returns how many bytes of b belong to the body. The body has ended if that is less
-// than len(b), or if c.part is chunksEnd.
+// scan returns how many bytes of b belong to the body. The body has ended if the result is less than len(b), or if
+// c.state is chunksEnd.
 func (c *chunks) take(b []byte) (n int, err error) {
 	for n < len(b) && c.part != chunksEnd {
 		if c.part == chunkData {
 			step := min(uint64(len(b)-n), c.size)
 			n += int(step)
-			if c.size -= step; c.size == 0 {
+			c.size -= step
+			if c.size == 0 {
 				c.part = chunkDataCR
 			}
 			continue
@@ -56,7 +58,7 @@ func (c *chunks) take(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// next processes a byte outside of the data; false if it is invalid.
+// scanFramingByte processes a byte outside the chunks' data. It returns false if the byte is invalid.
 func (c *chunks) next(char byte) bool {
 	switch c.part {
 	case chunkSize:
@@ -70,7 +72,8 @@ func (c *chunks) next(char byte) bool {
 		return c.chars <= maxUseless && classes[char]&isText != 0
 	case chunkSizeLF:
 		c.chars = 0
-		if c.part = chunkData; c.size == 0 {
+		c.part = chunkData
+		if c.size == 0 {
 			c.part = trailerStart
 		}
 		return char == '\n'
@@ -81,7 +84,8 @@ func (c *chunks) next(char byte) bool {
 		c.part = chunkSize
 		return char == '\n'
 	case trailerStart:
-		if c.part = trailerName; char == '\r' {
+		c.part = trailerName
+		if char == '\r' {
 			c.part = lastLF
 			return true
 		}
@@ -102,7 +106,8 @@ func (c *chunks) next(char byte) bool {
 	}
 }
 
-// digit processes a byte of a chunk's size, or the one after it.
+// scanSizeByte processes a digit of a chunk's size, or the byte that ends the size. It returns false if the byte is
+// invalid.
 func (c *chunks) digit(char byte) bool {
 	var value byte
 	switch {

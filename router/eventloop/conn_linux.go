@@ -14,14 +14,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Limits of a connection's memory while no request is being answered.
+// These constants limit the memory that a connection uses for input.
 const (
 	// maxLoopBody fits a cart of 32 lines with all fields at their maximum. Larger bodies are left
 	// to net/http.
 	maxLoopBody = 8 << 10
-	// maxInput is the most that is read at once, and so limits a connection's pipelined requests.
+	// maxInput is the largest read from a connection. It also limits the pipelined requests that are buffered.
 	maxInput = 32 << 10
-	// maxKeptFields is the longest header whose memory is kept for the next request.
+	// maxKeptFields is the largest number of header fields whose memory is reused for the next request.
 	maxKeptFields = 64
 )
 
@@ -29,46 +29,47 @@ const (
 const maxReadsPerTurn = 8
 
 const (
-	// bodyPatience is how long a loop waits for the rest of a body before it lends the connection
-	// to net/http, whose handler can report what is missing.
+	// bodyWaitTimeout is how long a loop waits for the rest of a body before it lends the connection to net/http,
+	// whose handler can report what is missing.
 	bodyPatience = time.Second
-	// lingering is how long a refused client may take to read the reason, as in net/http.
+	// lingerTimeout is how long a client may take to read the response to a malformed request, as in net/http.
 	lingering = 500 * time.Millisecond
 )
 
-// state is what a connection is waiting for.
+// connState is the event for which a connection is waiting.
 type state uint8
 
 const (
-	reading  state = iota // a request, or the rest of it
-	deciding              // for the handler's answer
-	writing               // for the client to receive the answer
-	lending               // for net/http to return the connection
-	refused               // for the client to read the refusal
+	reading  state = iota // Waiting for a request, or the rest of one.
+	deciding              // Waiting for the handler's response.
+	writing               // Waiting for the client to receive the response.
+	lending               // Waiting for net/http to return the connection.
+	refused               // Waiting for the client to read the response to a malformed request.
 	closed
 )
 
-// conn is a connection. Only its loop uses it. Requests are answered one after the other, and input
-// beyond maxInput stays in the kernel.
+// conn is a client connection. Only its loop may use it. Requests are served one at a time, and input beyond
+// maxInput stays in the kernel.
 type conn struct {
-	loop      *loop
-	stream    net.Conn // carries HTTP: the socket, or the TLS connection on top of it
+	loop *loop
+	// It carries HTTP, and is the socket or the TLS connection on top of it.
+	stream    net.Conn
 	socket    *socket
-	tlsState  *tls.ConnectionState // nil without TLS
+	tlsState  *tls.ConnectionState // It is nil without TLS.
 	state     state
-	until     time.Time // when the state times out; zero: never
-	served    bool      // a request was answered
-	last      bool      // the connection closes after the answer
-	bodyLate  bool      // in has a head and an incomplete body
-	postponed bool      // advanceLater has queued a task
+	until     time.Time // When the current state times out. It is zero if there is no timeout.
+	served    bool      // At least one request was served.
+	last      bool      // The connection closes after the current response.
+	bodyLate  bool      // input has a complete head and an incomplete body.
+	postponed bool      // advanceLater has queued a task.
 
-	in     []byte             // unprocessed input, such as the start of a request
-	ahead  []byte             // input in the loop's buffer; see readAhead
-	x      *Exchange          // nil before the first request
-	cancel context.CancelFunc // of the context in x
+	in     []byte             // Unprocessed input, such as the start of a request.
+	ahead  []byte             // Input that readAhead left in the loop's buffer.
+	x      *Exchange          // It is nil before the first request.
+	cancel context.CancelFunc // It cancels the context of the exchange.
 }
 
-// opened starts to serve a new connection.
+// onOpen starts to serve a new connection.
 func (c *conn) opened() { c.attach(c.loop.server.http.ReadHeaderTimeout) }
 
 // attach registers the connection for events, edge-triggered. The kernel reports the first event as soon as the
@@ -83,7 +84,7 @@ func (c *conn) attach(patience time.Duration) {
 	}
 }
 
-// event records an event of the kernel.
+// onEvent records the readiness flags of an epoll event, and sends buffered output if the socket is writable.
 func (c *conn) event(events uint32) {
 	if events&unix.EPOLLIN != 0 {
 		c.socket.readable = true
@@ -107,7 +108,7 @@ func (c *conn) readAhead(free []byte) []byte {
 	return free[n:]
 }
 
-// advance reads and starts to answer requests until it would have to wait. It does not read while output is pending,
+// advance reads and starts to serve requests until it would block. It does not read while output is pending,
 // because TLS replies to some records by itself, and those replies must not pile up.
 func (c *conn) advance() {
 	if ahead := c.ahead; len(ahead) > 0 {
@@ -124,7 +125,7 @@ func (c *conn) advance() {
 		}
 	}
 	switch {
-	case c.state == deciding && c.socket.hungUp: // A client that has closed its side counts as having left.
+	case c.state == deciding && c.socket.hungUp: // A half-closed connection counts as a disconnect.
 		c.clientLeft()
 	case c.state == refused && c.socket.hungUp:
 		c.close()
@@ -144,7 +145,7 @@ func (c *conn) advanceLater() {
 	}})
 }
 
-// read reads input and appends it to c.in. It returns false if no input is available.
+// read reads once from the connection and processes the input. It returns false if no input is available.
 func (c *conn) read() bool {
 	room := c.loop.input[:maxInput]
 	had := copy(room, c.in)
@@ -155,21 +156,22 @@ func (c *conn) read() bool {
 	case errors.Is(err, errWouldBlock):
 		return false
 	default:
-		c.late() // no more will come
+		c.late() // No more input will arrive, so do not wait for the timeout.
 	}
 	return true
 }
 
-// takeShared is take for data in the loop's buffer, which the connection must not keep.
+// consumeShared is consume for data in the loop's shared buffer. It copies the unprocessed rest.
 func (c *conn) takeShared(data []byte) {
 	c.take(data)
 	c.in = append([]byte(nil), c.in...)
 }
 
-// take starts to answer the next request if data has all of it, and keeps the rest. Old clients send an
-// empty line after a body.
+// consume starts to serve the next request if data contains all of it, and keeps the rest in c.input. It skips a
+// leading empty line, which old clients send after a body.
 func (c *conn) take(data []byte) {
-	if data = bytes.TrimPrefix(data, []byte("\r\n")); len(data) == 0 {
+	data = bytes.TrimPrefix(data, []byte("\r\n"))
+	if len(data) == 0 {
 		c.in = nil
 		return
 	}
@@ -184,8 +186,8 @@ func (c *conn) take(data []byte) {
 	}
 }
 
-// serve starts to answer the request at the start of data, and returns its length; 0 if it is
-// incomplete.
+// serve starts to serve the request at the start of data, and returns the number of bytes consumed. It returns 0 if
+// the request is incomplete.
 func (c *conn) serve(data []byte) int {
 	if c.x == nil {
 		c.newExchange()
@@ -204,7 +206,8 @@ func (c *conn) serve(data []byte) int {
 		return len(data)
 	}
 	end := head.length + int(head.contentLength)
-	if c.bodyLate = len(data) < end; c.bodyLate {
+	c.bodyLate = len(data) < end
+	if c.bodyLate {
 		return 0
 	}
 	c.x.Request.Body = data[head.length:end]
@@ -219,7 +222,8 @@ func (c *conn) serve(data []byte) int {
 	return end
 }
 
-// forLoop reports whether a request may be served by a loop.
+// canServeOnLoop reports whether a request is simple enough for a loop. It also records whether the client asked to
+// close the connection.
 func (c *conn) forLoop(head head) bool {
 	r := &c.x.Request
 	connection, count := r.Header.Lookup("Connection")
@@ -229,7 +233,8 @@ func (c *conn) forLoop(head head) bool {
 		head.contentLength >= 0 && head.contentLength <= maxLoopBody && !r.Header.Has("Expect")
 }
 
-// begin calls the handler; ok is false if it panicked.
+// callHandler passes the request to ServeAsync. accepted is the handler's result, and ok is false if the handler
+// panicked.
 func (c *conn) begin() (taken, ok bool) {
 	defer func() { c.loop.rescue(recover()) }()
 	c.x.Response.Reset()
@@ -246,7 +251,7 @@ func (c *conn) newExchange() {
 	}
 }
 
-// clientLeft tells the handler that nobody waits for its response.
+// abandonRequest notifies the handler that the client no longer waits for the response.
 func (c *conn) clientLeft() {
 	c.cancel()
 	if c.x.Pending != nil {
@@ -254,9 +259,9 @@ func (c *conn) clientLeft() {
 	}
 }
 
-// answered sends the handler's answer.
+// sendResponse writes the handler's response, and continues with the next request.
 func (c *conn) answered() {
-	if c.state != deciding { // the handler panicked
+	if c.state != deciding { // The handler panicked, which closed the connection.
 		return
 	}
 	l, response := c.loop, &c.x.Response
@@ -272,7 +277,7 @@ func (c *conn) answered() {
 	c.advance()
 }
 
-// write sends an answer, and continues once all of it is sent.
+// write sends a response. If the kernel does not accept all of it, the connection waits until it is writable.
 func (c *conn) write(out []byte) {
 	_, err := c.stream.Write(out)
 	switch {
@@ -295,7 +300,7 @@ func (c *conn) flush() {
 	}
 }
 
-// sent continues after the whole answer was sent.
+// onResponseSent closes the connection or starts on the next request, after a response was sent completely.
 func (c *conn) sent() {
 	if c.last {
 		c.close()
@@ -308,20 +313,20 @@ func (c *conn) sent() {
 	}
 }
 
-// refuse answers an invalid request like net/http, and closes the connection.
+// rejectMalformed responds to a malformed request as net/http does, and closes the connection for writing.
 func (c *conn) refuse(reason error) {
 	status := "400 Bad Request"
 	if errors.Is(reason, errLargeHead) {
 		status = "431 Request Header Fields Too Large"
 	}
-	_, _ = c.stream.Write([]byte("HTTP/1.1 " + status + // the connection closes anyway
+	_, _ = c.stream.Write([]byte("HTTP/1.1 " + status + // An error does not matter, because the connection closes.
 		"\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n" + status + ": " + reason.Error() + "\n"))
 	_ = closeTLSWrite(c.stream)
 	_ = unix.Shutdown(c.socket.fd, unix.SHUT_WR)
 	c.state, c.until = refused, c.loop.after(lingering)
 }
 
-// closeTLSWrite tells the client of a TLS connection that no more data will follow.
+// closeTLSWrite sends close_notify on a TLS connection. It does nothing for a connection without TLS.
 func closeTLSWrite(stream net.Conn) error {
 	if secure, ok := stream.(*tls.Conn); ok {
 		return secure.CloseWrite()
@@ -329,7 +334,8 @@ func closeTLSWrite(stream net.Conn) error {
 	return nil
 }
 
-// late ends a state that has timed out.
+// onTimeout closes a connection whose state has timed out. A request with an incomplete body goes to net/http
+// instead.
 func (c *conn) late() {
 	if c.state != reading || !c.bodyLate {
 		c.close()
@@ -340,7 +346,8 @@ func (c *conn) late() {
 	}
 }
 
-// hangUp closes the connection, if necessary after the handler has answered.
+// hangUp closes the connection. If a request is in progress, it abandons the request, and the connection closes
+// once the handler has responded.
 func (c *conn) hangUp() {
 	if c.state != deciding {
 		c.close()
@@ -359,7 +366,7 @@ func (c *conn) close() {
 	c.ended()
 }
 
-// ended releases the connection's resources.
+// onClosed releases the resources of a connection whose socket is closed.
 func (c *conn) ended() {
 	c.state, c.in = closed, nil
 	if c.x != nil {

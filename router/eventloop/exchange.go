@@ -16,8 +16,8 @@ type Exchange struct {
 	// on the loop and must not block. The Exchange must not be used after it has returned.
 	Finish func(respond func())
 
-	// Pending may be set by ServeAsync. If the client leaves before the response is filled in, the loop calls Abandon,
-	// possibly more than once. That is cheaper than watching Request.Context for every request.
+	// Pending may be set by ServeAsync. If the client disconnects before the response is filled in, the loop calls
+	// Abandon, possibly more than once. That is cheaper than watching Request.Context for every request.
 	Pending interface{ Abandon() }
 }
 
@@ -29,7 +29,7 @@ type Request struct {
 	Host       string
 	Header     Header
 	Body       []byte          // It is valid only until ServeAsync returns.
-	Context    context.Context // It is canceled when the client leaves.
+	Context    context.Context // It is canceled when the client disconnects.
 	RemoteAddr string
 	TLS        *tls.ConnectionState // It is nil without TLS.
 }

@@ -55,7 +55,7 @@ func (h Header) Values(name string) []string {
 	return values
 }
 
-// sameName compares two field names, which consist of ASCII characters.
+// equalFoldASCII compares two ASCII strings, such as field names, without regard to case.
 func sameName(a, b string) bool {
 	return len(a) == len(b) && (a == b || strings.EqualFold(a, b))
 }

@@ -21,25 +21,30 @@ import (
 func (c *conn) lend(data []byte, head head) {
 	l := c.loop
 	delete(l.conns, int32(c.socket.fd))
-	_ = unix.EpollCtl(l.poll.fd, unix.EPOLL_CTL_DEL, c.socket.fd, nil) // it was registered
+	_ = unix.EpollCtl(l.poll.fd, unix.EPOLL_CTL_DEL, c.socket.fd, nil) // It cannot fail for a registered descriptor.
 	lent := &lentConn{
-		file: c.socket.startBlocking(), conn: c, early: bytes.Clone(data),
-		left: int64(head.length) + max(head.contentLength, 0), chunked: head.contentLength < 0,
+		file:    c.socket.startBlocking(),
+		conn:    c,
+		early:   bytes.Clone(data),
+		left:    int64(head.length) + max(head.contentLength, 0),
+		chunked: head.contentLength < 0,
 	}
-	c.state, c.in, c.bodyLate = lending, nil, false
+	c.state = lending
+	c.in = nil
+	c.bodyLate = false
 	l.lent++
 	if c.tlsState != nil {
-		l.server.lent.conns <- lentTLSConn{lent} // buffered for all connections
+		l.server.lent.conns <- lentTLSConn{lent} // The channel has room for all connections.
 	} else {
 		l.server.lent.conns <- lent
 	}
 }
 
-// returned takes a connection back from net/http, with the input received for the next request.
+// takeBack resumes a connection that net/http has returned. input is what was already received of the next request.
 func (c *conn) returned(in []byte) {
 	c.loop.lent--
 	c.served, c.in = true, nil
-	if err := c.socket.stopBlocking(); err != nil { // probably too many open files
+	if err := c.socket.stopBlocking(); err != nil { // The process probably has too many open files.
 		_ = c.socket.Close() // A TLS alert could block the loop now.
 		c.ended()
 		return
@@ -53,26 +58,25 @@ func (c *conn) returned(in []byte) {
 	}
 }
 
-// closedWhileLent ends a connection that net/http has closed.
+// onClosedWhileLent releases a connection that net/http has closed.
 func (c *conn) closedWhileLent() {
 	c.loop.lent--
 	c.ended()
 }
 
-// lentConn is a connection while net/http serves one of its requests. Reads
-// behind the end of the request block until the client leaves. When net/http
-// tries to read the next request it gets EOF, and closes the connection, which
-// returns it to the loop.
+// lentConn is a connection while net/http serves one of its requests. Reads beyond the end of the request block
+// until the client disconnects. When net/http tries to read the next request, it gets EOF and closes the lentConn,
+// which returns the connection to the loop.
 type lentConn struct {
-	file    *os.File // of the socket
+	file    *os.File // The socket's descriptor in blocking mode.
 	conn    *conn
-	early   []byte // input received before, or behind the request's end
-	left    int64  // remaining bytes of the head and a body of known length
+	early   []byte // Input that was received but not yet passed to net/http.
+	left    int64  // The unread bytes of the head and of a body with a known length.
 	chunked bool
 	chunks  chunks
 
-	idle   atomic.Bool // the request was answered, and the connection can be reused
-	intact atomic.Bool // net/http has got EOF instead of another request
+	idle   atomic.Bool // net/http has responded, and the connection can be reused.
+	intact atomic.Bool // net/http read the whole request, and got EOF instead of another.
 	once   sync.Once
 }
 
@@ -82,7 +86,7 @@ type lentTLSConn struct{ *lentConn }
 // ConnectionState is how net/http fills in Request.TLS for a connection that is not a *tls.Conn.
 func (c lentTLSConn) ConnectionState() tls.ConnectionState { return *c.conn.tlsState }
 
-// markIdle records that net/http has answered the request.
+// markIdle records that net/http has responded to the request.
 func (c *lentConn) markIdle() { c.idle.Store(true) }
 
 // LocalAddr implements net.Conn.
@@ -125,10 +129,10 @@ func (c *lentConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// over reports whether the whole request was read.
+// isRequestRead reports whether the whole request was read.
 func (c *lentConn) over() bool { return c.left == 0 && (!c.chunked || c.chunks.part == chunksEnd) }
 
-// own returns how many of the bytes read belong to the request.
+// consumeRequestBytes returns how many bytes at the start of b belong to the lent request, and counts them as read.
 func (c *lentConn) own(b []byte) (int, error) {
 	n := int(min(int64(len(b)), c.left))
 	c.left -= int64(n)
@@ -139,7 +143,7 @@ func (c *lentConn) own(b []byte) (int, error) {
 	return n + more, err
 }
 
-// waitForEnd blocks until the client leaves, or until the read deadline.
+// waitForDisconnect blocks until the client disconnects or the read deadline passes.
 func (c *lentConn) waitForEnd() error {
 	raw, err := c.file.SyscallConn()
 	if err != nil {

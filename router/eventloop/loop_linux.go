@@ -12,33 +12,34 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sweepEvery is how late a timeout may be noticed.
+// sweepInterval is how often a loop checks for timeouts, and therefore how late it may notice one.
 const sweepEvery = 500 * time.Millisecond
 
-// inputBatch is the size of a loop's input buffer. It has room for about maxEvents requests of the usual size.
+// inputBufferSize is the size of a loop's input buffer. It has room for about maxEvents requests of the usual size.
 const inputBatch = 5 * maxInput
 
-// loop serves connections on one goroutine, which alone uses them and the loop's fields, except
-// those of the tasks.
+// loop serves connections on one goroutine. Only that goroutine may use the connections and the loop's fields,
+// except for tasks, which mu guards.
 type loop struct {
 	server *loops
 	poll   *poller
 
-	conns    map[int32]*conn // by descriptor
-	lent     int             // connections lent to net/http
+	conns    map[int32]*conn // The key is the file descriptor.
+	lent     int             // The number of connections that are lent to net/http.
 	now      time.Time
 	sweepAt  time.Time
 	stopping bool
-	input    [inputBatch]byte // shared by all connections
+	input    [inputBatch]byte // All connections of the loop share it.
 	output   []byte
 	date     []byte
-	dateOf   int64 // the second for which date is valid
+	dateOf   int64 // The Unix second for which date is valid.
 
 	mu    sync.Mutex
 	tasks []task
 }
 
-// task is a function to run on the loop. With a connection it writes the answer to its request.
+// task is a function to run on the loop. If conn is set, the function fills in that connection's response, which
+// the loop then sends.
 type task struct {
 	conn *conn
 	do   func()
@@ -99,7 +100,7 @@ func (l *loop) hasTasks() bool {
 	return len(l.tasks) > 0
 }
 
-// nextSweep is when a timeout may have to be noticed; zero: there is none.
+// nextSweep returns when the loop must check for timeouts. It returns the zero time if the loop has no connections.
 func (l *loop) nextSweep() time.Time {
 	if len(l.conns) == 0 {
 		return time.Time{}
@@ -124,14 +125,14 @@ func (l *loop) perform(tasks []task) {
 	}
 }
 
-// guarded calls a handler's function; false if it panicked.
+// callRecovering calls a function of the handler, and returns false if it panicked.
 func (l *loop) guarded(do func()) (ok bool) {
 	defer func() { l.rescue(recover()) }()
 	do()
 	return true
 }
 
-// rescue logs a handler's panic, unless it is http.ErrAbortHandler.
+// logPanic logs a value that was recovered from a handler, unless it is nil or http.ErrAbortHandler.
 func (l *loop) rescue(fault any) {
 	if err, ok := fault.(error); fault == nil || ok && errors.Is(err, http.ErrAbortHandler) {
 		return
@@ -141,7 +142,7 @@ func (l *loop) rescue(fault any) {
 	}
 }
 
-// sweep ends states that have timed out.
+// sweepTimeouts handles all connections whose deadline has passed.
 func (l *loop) sweep() {
 	l.sweepAt = l.now.Add(sweepEvery)
 	for _, c := range l.conns {
@@ -168,7 +169,7 @@ func (l *loop) stop() {
 	}
 }
 
-// after returns when a timeout ends; zero for no timeout.
+// deadlineAfter returns the end of a timeout that starts now. It returns the zero time for a timeout of 0.
 func (l *loop) after(timeout time.Duration) time.Time {
 	if timeout == 0 {
 		return time.Time{}

@@ -9,8 +9,7 @@ import (
 	"strings"
 )
 
-// Errors of parseHead. Each ends the connection, because the start of the next request is
-// unknown.
+// parseHead returns these errors. Each closes the connection, because the start of the next request is unknown.
 var (
 	errLine      = errors.New("malformed line ending: lines must end with CRLF and contain no other CR or LF")
 	errStart     = errors.New("malformed request line: expected a method, a path or URL, and HTTP/1.1 or HTTP/1.0")
@@ -45,7 +44,7 @@ func parseHead(b []byte, r *Request, limit int) (head, error) {
 		return head{}, nil
 	}
 	h := head{length: n}
-	line, fields := cutLine(string(b[:n-2])) // without the empty line
+	line, fields := cutLine(string(b[:n-2])) // Omit the final empty line.
 	if err := h.parseLine(line, r); err != nil {
 		return head{}, err
 	}
@@ -70,7 +69,8 @@ func cutLine(text string) (line, rest string) {
 	return text[:end], text[end+len("\r\n"):]
 }
 
-// headLength finds the empty line that ends a head; 0 if it is missing.
+// headLength returns the length of a head, including the empty line that ends it. It returns 0 if the head is
+// incomplete.
 func headLength(b []byte) (int, error) {
 	for at := 0; ; {
 		end := bytes.IndexByte(b[at:], '\n')
@@ -102,7 +102,9 @@ func (h *head) parseLine(line string, r *Request) error {
 	}
 	r.Method = method
 	if all(target, isPlain) && target[0] == '/' {
-		r.Path, r.RawQuery, r.Host = target, "", ""
+		r.Path = target
+		r.RawQuery = ""
+		r.Host = ""
 		return nil
 	}
 	if !all(target, isTarget) {
@@ -112,11 +114,13 @@ func (h *head) parseLine(line string, r *Request) error {
 	if err != nil || target[0] != '/' && !isWhole(u) && (target != "*" || method != http.MethodOptions) {
 		return errStart
 	}
-	r.Path, r.RawQuery, r.Host = u.EscapedPath(), u.RawQuery, u.Host
+	r.Path = u.EscapedPath()
+	r.RawQuery = u.RawQuery
+	r.Host = u.Host
 	return nil
 }
 
-// isWhole reports whether a target is a URL with a host, as clients send it to proxies.
+// isAbsoluteURL reports whether a target is an HTTP URL with a host, as clients send it to proxies.
 func isWhole(u *url.URL) bool {
 	return (u.Scheme == "http" || u.Scheme == "https") && u.User == nil && all(u.Host, isHost)
 }
@@ -169,7 +173,7 @@ func (h *head) frameBody(header Header) error {
 		h.contentLength = -1
 		return nil
 	}
-	const maxDigits = 18 // fits in 63 bits
+	const maxDigits = 18 // Any number of this length fits in an int64.
 	if len(length) > maxDigits || !all(length, isDigit) {
 		return errLength
 	}
@@ -179,19 +183,19 @@ func (h *head) frameBody(header Header) error {
 	return nil
 }
 
-// class is a set of character types.
+// charClass is a bit set of the syntax elements in which a character is allowed.
 type class uint8
 
 const (
-	isToken  class = 1 << iota // in methods and header names
-	isTarget                   // in paths with queries (RFC 3986)
-	isPlain                    // in paths without encodings
+	isToken  class = 1 << iota // Methods and header names.
+	isTarget                   // Paths with queries (RFC 3986).
+	isPlain                    // Paths that need no decoding.
 	isHost
 	isDigit
-	isText // in header values
+	isText // Header values.
 )
 
-// classes has the types of each byte.
+// charClasses maps each byte to its classes.
 var classes = func() (table [256]class) {
 	add := func(chars string, c class) {
 		for _, char := range []byte(chars) {
@@ -212,7 +216,7 @@ var classes = func() (table [256]class) {
 	return table
 }()
 
-// all reports whether s is not empty and has only characters of one type.
+// consistsOf reports whether s is not empty and has only characters of the given class.
 func all(s string, c class) bool {
 	for i := range len(s) {
 		if classes[s[i]]&c == 0 {

@@ -16,7 +16,7 @@ import (
 
 const testHead = 8 << 10
 
-// parsed reads a head into a new request.
+// parseNewRequest parses a head into a new Request.
 func parsed(b []byte) (*Request, head, error) {
 	r := new(Request)
 	h, err := parseHead(b, r, testHead)
@@ -34,8 +34,7 @@ func headerMap(header Header) http.Header {
 	return fields
 }
 
-// TestParseRefuses has requests that others might interpret differently, with the expected
-// error.
+// TestParseRejects checks the error for each request that other servers might interpret differently.
 func TestParseRefuses(t *testing.T) {
 	const start, host = "GET / HTTP/1.1\r\n", "Host: a\r\n"
 	for input, want := range map[string]error{
@@ -92,22 +91,22 @@ func TestParseRefuses(t *testing.T) {
 		start + host + "A: " + strings.Repeat("b", testHead) + "\r\n\r\n":                 errLargeHead,
 	} {
 		if _, h, err := parsed([]byte(input)); h.length != 0 || !errors.Is(err, want) {
-			t.Errorf("%.80q: %+v, %v, want %v", input, h, err, want)
+			t.Errorf("parsing %.80q returned %+v, %v, want %v", input, h, err, want)
 		}
 	}
 }
 
-// TestParseWaits: no prefix of a valid request is refused.
+// TestParseIncompleteHead checks that no prefix of a valid request is rejected.
 func TestParseWaits(t *testing.T) {
 	whole := []byte("POST /a/b?c=%20d HTTP/1.1\r\nHost: a:80\r\ncontent-length: 3\r\nA: \t b \r\nA: c\r\nEmpty:\r\n\r\nabc")
 	for i := range len(whole) - 3 {
 		if _, h, err := parsed(whole[:i]); h.length != 0 || err != nil {
-			t.Fatalf("%q: %+v, %v", whole[:i], h, err)
+			t.Fatalf("parsing the prefix %q returned %+v, %v, want an incomplete head and no error", whole[:i], h, err)
 		}
 	}
 	r, h, err := parsed(whole)
 	if err != nil || h != (head{length: len(whole) - 3, contentLength: 3}) || r.Host != "a:80" || r.RawQuery != "c=%20d" {
-		t.Errorf("%+v, %+v, %v", r, h, err)
+		t.Errorf("parsing returned %+v, %+v, %v, want the host a:80, the query c=%%20d and a body of 3 bytes", r, h, err)
 	}
 	want := Header{{"Host", "a:80"}, {"content-length", "3"}, {"A", "b"}, {"A", "c"}, {"Empty", ""}}
 	if !reflect.DeepEqual(r.Header, want) {
@@ -156,19 +155,20 @@ func FuzzParse(f *testing.F) {
 		const next = "GET /next HTTP/1.1\r\nHost: next\r\n\r\n"
 		seen := server.read(append(bytes.Clone(input[:end]), next...))
 		if r.Header.Has("Expect") || r.Header.Has("Trailer") {
-			return // loops never serve such requests, and net/http has more rules for them
+			// Loops never serve such requests, and net/http has more rules for them.
+			return
 		}
 		if len(seen) == 0 {
-			t.Fatalf("net/http refuses %q", input[:end])
+			t.Fatalf("net/http rejects %q, want it accepted as by parseHead", input[:end])
 		}
 		compare(t, r, head, seen[0])
 		if !seen[0].Close && (len(seen) != 2 || seen[1].RequestURI != "/next" || seen[1].Host != "next") {
-			t.Errorf("behind %q net/http reads %+v", input[:end], seen[1:])
+			t.Errorf("after %q, net/http reads %+v, want the request for /next", input[:end], seen[1:])
 		}
 	})
 }
 
-// bodyEnd finds the end of a request; whole is false if it is incomplete.
+// bodyEnd returns the offset at which a request ends. complete is false if the input ends earlier.
 func bodyEnd(input []byte, h head) (end int, whole bool) {
 	if h.contentLength >= 0 {
 		return h.length + int(h.contentLength), int64(len(input)-h.length) >= h.contentLength
@@ -178,7 +178,7 @@ func bodyEnd(input []byte, h head) (end int, whole bool) {
 	return h.length + n, err == nil && c.part == chunksEnd
 }
 
-// compare compares a request with net/http's.
+// compareWithNetHTTP fails the test if a parsed request differs from the one that net/http has read.
 func compare(t *testing.T, got *Request, h head, want *seenRequest) {
 	t.Helper()
 	if got.Method != want.Method || h.http10 != (want.Proto == "HTTP/1.0") || got.Host != want.Host ||
@@ -201,11 +201,11 @@ func compare(t *testing.T, got *Request, h head, want *seenRequest) {
 		}
 	}
 	if want.err != nil || want.ContentLength >= 0 && int64(want.read) != want.ContentLength {
-		t.Errorf("net/http read %d bytes of the body: %v", want.read, want.err)
+		t.Errorf("net/http read %d bytes of the body with the error %v, want the whole body", want.read, want.err)
 	}
 }
 
-// reference is a net/http server with connections in memory.
+// referenceServer is a net/http server with in-memory connections.
 type reference struct{ conns chan net.Conn }
 
 // seenRequest is a request as net/http passed it to its handler.
@@ -243,7 +243,7 @@ func (r *reference) Accept() (net.Conn, error) { return <-r.conns, nil }
 func (r *reference) Close() error              { return nil }
 func (r *reference) Addr() net.Addr            { return new(net.TCPAddr) }
 
-// scripted is a connection with fixed input that discards output.
+// scriptedConn is a connection with fixed input that discards its output.
 type scripted struct {
 	input  *bytes.Reader
 	seen   []*seenRequest
@@ -251,9 +251,12 @@ type scripted struct {
 	closed chan struct{}
 }
 
-func (c *scripted) Read(p []byte) (int, error)       { return c.input.Read(p) }
-func (c *scripted) Write(p []byte) (int, error)      { return len(p), nil }
-func (c *scripted) Close() error                     { c.once.Do(func() { close(c.closed) }); return nil }
+func (c *scripted) Read(p []byte) (int, error)  { return c.input.Read(p) }
+func (c *scripted) Write(p []byte) (int, error) { return len(p), nil }
+func (c *scripted) Close() error {
+	c.once.Do(func() { close(c.closed) })
+	return nil
+}
 func (c *scripted) LocalAddr() net.Addr              { return new(net.TCPAddr) }
 func (c *scripted) RemoteAddr() net.Addr             { return new(net.TCPAddr) }
 func (c *scripted) SetDeadline(time.Time) error      { return nil }

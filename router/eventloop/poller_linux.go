@@ -13,22 +13,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxEvents is how many events are read at once.
+// maxEvents is the largest number of epoll events that a loop handles in one batch.
 const maxEvents = 256
 
-// poller waits for the events of a loop's connections with epoll, and for the epoll instance with
-// the runtime's poller, like a goroutine that waits for a file. So no thread is blocked, and wake
-// needs no system call. Only wake may be called concurrently.
+// poller gets the events of a loop's connections from epoll. It waits for the epoll instance through the Go
+// runtime's poller, like a goroutine that waits for a file. No thread is therefore blocked, and wake needs no
+// system call. Only wake may be called concurrently.
 type poller struct {
 	fd     int
-	file   *os.File // of fd
+	file   *os.File // It wraps fd for the runtime's poller.
 	raw    syscall.RawConn
-	look   func(uintptr) bool
+	look   func(uintptr) bool // It fetches events without blocking, and reports whether there are any.
 	events [maxEvents]unix.EpollEvent
-	ready  int         // number of events
-	alarm  time.Time   // when wait must end; zero: never
-	woken  bool        // the alarm fired, or wake fired it
-	parked atomic.Bool // wake must end wait
+	ready  int         // The number of valid entries in events.
+	alarm  time.Time   // When wait must return. It is zero if there is no deadline.
+	woken  bool        // The file's read deadline has expired, by itself or through wake.
+	parked atomic.Bool // The loop is in wait, so wake must interrupt it.
 }
 
 func newPoller() (*poller, error) {
@@ -36,39 +36,40 @@ func newPoller() (*poller, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create epoll instance: %w", err)
 	}
-	if err := unix.SetNonblock(fd, true); err != nil { // required by the runtime's poller
+	if err := unix.SetNonblock(fd, true); err != nil { // The runtime's poller requires it.
 		return nil, errors.Join(fmt.Errorf("configure epoll instance: %w", err), unix.Close(fd))
 	}
 	p := &poller{fd: fd, file: os.NewFile(uintptr(fd), "epoll")}
-	if p.raw, err = p.file.SyscallConn(); err != nil {
+	p.raw, err = p.file.SyscallConn()
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("poll epoll instance: %w", err), p.file.Close())
 	}
 	p.look = func(uintptr) bool {
-		p.ready, _ = unix.EpollWait(p.fd, p.events[:], 0) // retried if interrupted
+		p.ready, _ = unix.EpollWait(p.fd, p.events[:], 0) // An interrupted call counts as no events, and is repeated.
 		return p.ready > 0
 	}
 	return p, nil
 }
 
-func (p *poller) close() { _ = p.file.Close() } // it has no data to lose
+func (p *poller) close() { _ = p.file.Close() } // An error cannot lose any data.
 
-// wake ends wait, now or when it is next called. It does not block.
+// wake interrupts a call to wait that is in progress. It does not block.
 func (p *poller) wake() {
 	if p.parked.CompareAndSwap(true, false) {
-		_ = p.file.SetReadDeadline(time.Unix(1, 0)) // fails when the loop has ended
+		_ = p.file.SetReadDeadline(time.Unix(1, 0)) // It fails only if the loop has ended.
 	}
 }
 
-// wait returns events. It returns none if wake was called, at the given time unless that is zero,
-// and at once if busy says that there is something else to do. Whoever changes what busy says calls
-// wake afterwards.
+// wait blocks until there are events, and returns them. It also returns, possibly without events, when wake is
+// called or until passes. A zero until means no deadline. It does not block if busy returns true. Code that makes
+// busy return true must call wake afterward.
 func (p *poller) wait(until time.Time, busy func() bool) []unix.EpollEvent {
 	p.setAlarm(until)
 	p.parked.Store(true)
 	now := busy()
 	if !now {
 		p.ready = 0
-		p.woken = p.raw.Read(p.look) != nil // fired by wake or the alarm
+		p.woken = p.raw.Read(p.look) != nil // The read fails when the deadline expires.
 	}
 	p.parked.Store(false)
 	if now || p.woken {
@@ -77,10 +78,10 @@ func (p *poller) wait(until time.Time, busy func() bool) []unix.EpollEvent {
 	return p.events[:max(p.ready, 0)]
 }
 
-// setAlarm makes wait end in time. wake uses the same deadline.
+// setDeadline sets the time at which wait returns. It also resets the file's deadline after wake has used it.
 func (p *poller) setAlarm(at time.Time) {
 	if p.woken || !at.Equal(p.alarm) {
 		p.alarm, p.woken = at, false
-		_ = p.file.SetReadDeadline(at) // can't fail: the file is open and polled
+		_ = p.file.SetReadDeadline(at) // It cannot fail, because the file is open and pollable.
 	}
 }

@@ -9,9 +9,9 @@ import (
 // Handler is an http.Handler that can serve some requests without blocking.
 type Handler interface {
 	http.Handler
-	// ServeAsync starts to serve a request, or returns false to leave it to ServeHTTP. It must not block. If it returns
-	// true, the handler must call x.Finish once the response is decided. If the client leaves, which Request.Context
-	// and x.Pending report, the handler must call it at once.
+	// ServeAsync starts to serve a request, or returns false to leave it to ServeHTTP. It must not block. If it
+	// returns true, the handler must call x.Finish once the response is decided. If the client disconnects, which
+	// Request.Context and x.Pending report, the handler must call x.Finish immediately.
 	ServeAsync(x *Exchange) bool
 }
 
@@ -22,9 +22,9 @@ type Server interface {
 	Close() error
 }
 
-// Secure adds TLS to a listener. The returned listener accepts a *tls.Conn whose handshake is complete, or a connection
-// without TLS. Each layer that it adds to a connection must expose the one below with a NetConn method, as tls.Conn
-// does. A nil Secure means that the server does not use TLS.
+// TLSWrapper adds TLS to a listener. The returned listener accepts a *tls.Conn whose handshake is complete, or a
+// connection without TLS. Each layer that it adds to a connection must expose the one below with a NetConn method,
+// as tls.Conn does. A nil TLSWrapper means that the server does not use TLS.
 type Secure func(net.Listener) net.Listener
 
 // apply returns the listener from which the server accepts its connections.

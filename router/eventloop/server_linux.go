@@ -14,19 +14,19 @@ import (
 	"time"
 )
 
-// maxLoops limits the event loops. Each serves more than 50,000 requests a second; with more loops
-// fewer answers would be sent together.
+// maxLoops limits the number of event loops. Each serves more than 50,000 requests per second. With more loops,
+// fewer responses would be sent in one batch.
 const maxLoops = 4
 
-// New returns a server with the handler and limits of server, for at most conns connections;
-// further clients wait to be accepted. The handler should be a Handler. server serves the requests
-// that loops can't, and must not be used otherwise.
+// New returns a server with the handler and the limits of server. It accepts at most maxConns connections at a
+// time, and further clients wait. The handler should implement Handler. server serves the requests that the loops
+// cannot, and must not be used otherwise.
 func New(server *http.Server, conns int, secure Secure) Server {
 	s := &loops{http: server, maxConns: conns, secure: secure, closed: make(chan struct{})}
 	s.handler, _ = server.Handler.(Handler)
-	const slack = 4 << 10 // allowed by net/http beyond MaxHeaderBytes
+	const slack = 4 << 10 // net/http allows this much beyond MaxHeaderBytes.
 	s.maxHead = min(cmp.Or(server.MaxHeaderBytes, http.DefaultMaxHeaderBytes)+slack, maxInput-maxLoopBody)
-	server.ReadHeaderTimeout = cmp.Or(server.ReadHeaderTimeout, server.ReadTimeout) // as in net/http
+	server.ReadHeaderTimeout = cmp.Or(server.ReadHeaderTimeout, server.ReadTimeout) // net/http has the same defaults.
 	server.IdleTimeout = cmp.Or(server.IdleTimeout, server.ReadTimeout)
 	s.lent = newConnQueue(conns)
 	s.http2 = newHTTP2Server(server, conns)
@@ -38,23 +38,23 @@ func New(server *http.Server, conns int, secure Secure) Server {
 	return s
 }
 
-// loops is a Server. Its goroutines are one per loop, one that accepts (the caller of Serve), and
-// those of net/http. They end with the last connection after Shutdown or Close.
+// loopServer implements Server with event loops. It runs one goroutine per loop, the goroutines of net/http, and
+// the caller of Serve, which accepts connections. They end with the last connection after Shutdown or Close.
 type loops struct {
 	http     *http.Server
-	handler  Handler // nil: net/http serves everything
+	handler  Handler // If it is nil, net/http serves all requests.
 	lent     *connQueue
 	http2    http2Server
 	secure   Secure
 	maxConns int
 	maxHead  int
-	open     sync.WaitGroup // the connections that belong to a loop
+	open     sync.WaitGroup // It counts the connections that belong to a loop.
 
-	draining atomic.Bool   // connections close when idle, or after their answer
-	closed   chan struct{} // closed to close the listener
+	draining atomic.Bool   // Connections close when they are idle, or after their response.
+	closed   chan struct{} // Closing this channel closes the listener.
 
 	mu  sync.Mutex
-	all []*loop // empty before Serve
+	all []*loop // It is empty before Serve.
 }
 
 // Serve implements Server. l must accept sockets.
@@ -80,7 +80,7 @@ func (s *loops) Serve(l net.Listener) error {
 
 // serveLent lets net/http serve lent connections, and closes those that are lent too late.
 func (s *loops) serveLent() {
-	_ = s.http.Serve(s.lent) // only returns ErrServerClosed
+	_ = s.http.Serve(s.lent) // It returns only ErrServerClosed.
 	left := s.left()
 	for {
 		select {
@@ -132,7 +132,7 @@ func (s *loops) accept(from net.Listener) error {
 		case !errors.As(err, &passing) || !passing.Temporary():
 			return err
 		}
-		select { // probably too many open files
+		select { // The process probably has too many open files, so back off.
 		case <-time.After(pause):
 		case <-s.closed:
 		}
@@ -140,8 +140,8 @@ func (s *loops) accept(from net.Listener) error {
 	}
 }
 
-// take passes a new connection to a loop, or to net/http if it uses HTTP/2. It returns false if the connection must be
-// closed instead.
+// assignConn passes a new connection to a loop, or to net/http if it uses HTTP/2. It returns false if the
+// connection must be closed instead.
 func (s *loops) take(stream net.Conn, l *loop) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,11 +150,11 @@ func (s *loops) take(stream net.Conn, l *loop) bool {
 	}
 	tlsState := tlsStateOf(stream)
 	if tlsState != nil && tlsState.NegotiatedProtocol == "h2" {
-		s.http2.queue.conns <- stream // buffered for all connections
+		s.http2.queue.conns <- stream // The channel has room for all connections.
 		return true
 	}
 	socket := socketOf(stream)
-	if socket == nil || socket.stopBlocking() != nil { // probably too many open files
+	if socket == nil || socket.stopBlocking() != nil { // The process probably has too many open files.
 		return false
 	}
 	c := &conn{loop: l, stream: stream, socket: socket, tlsState: tlsState}
@@ -163,7 +163,8 @@ func (s *loops) take(stream net.Conn, l *loop) bool {
 	return true
 }
 
-// left returns a channel that is closed after the last connection. No more may be accepted.
+// allConnsClosed returns a channel that is closed once all connections of the loops are closed. The server must
+// have stopped accepting connections.
 func (s *loops) left() <-chan struct{} {
 	left := make(chan struct{})
 	go func() {
@@ -193,7 +194,7 @@ func (s *loops) Close() error {
 	return errors.Join(s.http.Close(), s.http2.Close())
 }
 
-// stopAccepting ends Serve and runs then on each loop.
+// stopAccepting makes Serve return, and runs onEachLoop on every loop.
 func (s *loops) stopAccepting(then func(*loop)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

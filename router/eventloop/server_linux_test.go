@@ -19,11 +19,11 @@ import (
 	"time"
 )
 
-// echo echoes requests. Those below /async can be served without blocking.
+// echoHandler responds with a description of the request. It serves paths below /async without blocking.
 type echo struct {
-	gone   chan struct{} // gets an element when the client of /wait or /async/wait leaves
-	begun  chan struct{} // gets one when such a request begins
-	onward chan struct{} // ends such a request
+	gone   chan struct{} // It receives a value when the client of a /wait request disconnects.
+	begun  chan struct{} // It receives a value when a /wait request starts.
+	onward chan struct{} // Closing it lets the /wait requests respond.
 }
 
 func newEcho() *echo {
@@ -102,13 +102,13 @@ func send(t testing.TB, c net.Conn, pieces ...string) {
 	}
 }
 
-// rest reads until the server closes the connection.
+// readUntilClosed returns everything that the server sends until it closes the connection.
 func rest(t *testing.T, c net.Conn) string {
 	t.Helper()
 	_ = c.SetReadDeadline(time.Now().Add(30 * time.Second))
 	b, err := io.ReadAll(c)
 	if err != nil {
-		t.Errorf("after %q: %v", b, err)
+		t.Errorf("reading failed after %q with %v, want the server to close the connection", b, err)
 	}
 	return string(b)
 }
@@ -118,8 +118,8 @@ var date = regexp.MustCompile(`Date: .*\r\n`)
 // closeField matches the only header field that the two servers write at different positions.
 var closeField = regexp.MustCompile(`(Connection: close\r\n)((?:.+\r\n)*)`)
 
-// TestSameAsNetHTTP sends the same bytes to this server and to net/http, and expects the same
-// answers. The last request of each row closes the connection.
+// TestSameAsNetHTTP sends the same bytes to this server and to net/http, and expects the same responses. The last
+// request of each case closes the connection.
 func TestSameAsNetHTTP(t *testing.T) { eachTransport(t, testSameAsNetHTTP) }
 
 func testSameAsNetHTTP(t *testing.T, tr transport) {
@@ -136,7 +136,7 @@ func testSameAsNetHTTP(t *testing.T, tr transport) {
 		"head, then body":   {"POST /async" + host + "Content-Length: 2\r\n\r\n", "xy", last},
 		"pipelined":         {"GET /async/1" + host + "\r\nGET /2" + host + "\r\nGET /async/3" + host + "\r\nPOST /4" + host + "Content-Length: 2\r\n\r\nab" + last},
 		"pipelined at once": {strings.Repeat("GET /async/now"+host+"\r\n", 300) + last},
-		"to and fro":        {"GET /a" + host + "\r\n", "GET /async" + host + "\r\n", "GET /b" + host + "\r\n", last},
+		"alternating":       {"GET /a" + host + "\r\n", "GET /async" + host + "\r\n", "GET /b" + host + "\r\n", last},
 		"HEAD":              {"HEAD /async" + host + "\r\n" + last},
 		"PUT, DELETE":       {"PUT /async" + host + "Content-Length: 1\r\n\r\nxDELETE /async" + host + "\r\n" + slow},
 		"HTTP/1.0":          {"GET /async HTTP/1.0\r\n\r\n"},
@@ -164,14 +164,15 @@ func testSameAsNetHTTP(t *testing.T, tr transport) {
 				got[i] = closeField.ReplaceAllString(date.ReplaceAllString(rest(t, c), ""), "$2$1")
 			}
 			if got[0] != got[1] {
-				t.Errorf("got\n%.1000s\nnet/http answers\n%.1000s\n%d and %d answers", got[0], got[1],
+				t.Errorf("got\n%.1000s\nwant, as from net/http,\n%.1000s\n(%d and %d responses)", got[0], got[1],
 					strings.Count(got[0], "HTTP/1.1 "), strings.Count(got[1], "HTTP/1.1 "))
 			}
 		})
 	}
 }
 
-// TestRefused: invalid requests are answered with 400 or 431, and nothing after them is answered.
+// TestMalformedRequests checks that a malformed request gets a 400 or 431 response, and that nothing after it is
+// served.
 func TestRefused(t *testing.T) { eachTransport(t, testRefused) }
 
 func testRefused(t *testing.T, tr transport) {
@@ -184,13 +185,13 @@ func testRefused(t *testing.T, tr transport) {
 		c := s.dial(t)
 		send(t, c, request)
 		if got := rest(t, c); !strings.HasPrefix(got, "HTTP/1.1 "+status) || strings.Count(got, "HTTP/1.1 ") != 1 || !strings.Contains(got, "Connection: close") || !strings.HasSuffix(got, "\n") {
-			t.Errorf("%.100q: %q", request, got)
+			t.Errorf("%.100q got %q, want a single %s response that closes the connection", request, got, status)
 		}
 	}
 }
 
-// TestClientLeaves: a handler learns at once that its client has left, on a loop and with net/http,
-// even if the client has sent another request before.
+// TestClientDisconnects checks that a handler learns of a disconnect immediately, on a loop and with net/http, even
+// if the client has pipelined another request.
 func TestClientLeaves(t *testing.T) { eachTransport(t, testClientLeaves) }
 
 func testClientLeaves(t *testing.T, tr transport) {
@@ -208,11 +209,11 @@ func testClientLeaves(t *testing.T, tr transport) {
 		<-e.gone
 	}
 	if err := s.Shutdown(t.Context()); err != nil || len(e.begun) != 0 {
-		t.Errorf("%v; a request of somebody who had left was served: %d", err, len(e.begun))
+		t.Errorf("Shutdown returned %v and %d requests started after their client disconnected, want nil and 0", err, len(e.begun))
 	}
 }
 
-// abandonable is a handler whose requests end only when they are abandoned.
+// abandonableHandler is a handler whose requests end only when they are abandoned.
 type abandonable struct {
 	http.Handler
 	begun chan struct{}
@@ -230,8 +231,8 @@ func (h *abandonable) Abandon() {
 	h.once.Do(func() { h.x.Finish(func() { h.x.Response.Status = http.StatusGatewayTimeout }) })
 }
 
-// TestAbandon checks that the pending operation of a client that has left is abandoned. Otherwise, the shutdown would
-// wait for it forever.
+// TestAbandon checks that the pending operation of a disconnected client is abandoned. Otherwise, the shutdown
+// would wait for it forever.
 func TestAbandon(t *testing.T) {
 	eachTransport(t, func(t *testing.T, tr transport) {
 		h := &abandonable{begun: make(chan struct{})}
@@ -246,7 +247,7 @@ func TestAbandon(t *testing.T) {
 	})
 }
 
-// TestPanic: a panic closes only its connection.
+// TestPanic checks that a handler's panic closes only its own connection.
 func TestPanic(t *testing.T) { eachTransport(t, testPanic) }
 
 func testPanic(t *testing.T, tr transport) {
@@ -257,20 +258,20 @@ func testPanic(t *testing.T, tr transport) {
 	c := s.dial(t)
 	send(t, c, "GET /async/panic HTTP/1.1\r\nHost: a\r\n\r\n")
 	if got := rest(t, c); got != "" {
-		t.Errorf("got %q", got)
+		t.Errorf("the request that panicked got %q, want no response", got)
 	}
 	c = s.dial(t)
 	send(t, c, "GET /async/close HTTP/1.1\r\nHost: a\r\n\r\n")
 	if got := rest(t, c); !strings.HasPrefix(got, "HTTP/1.1 202") {
-		t.Errorf("got %q", got)
+		t.Errorf("the next connection got %q, want status 202", got)
 	}
 	if err := s.Shutdown(t.Context()); err != nil || !strings.Contains(text.String(), "on purpose") {
-		t.Errorf("%v, log %q", err, text.String())
+		t.Errorf("Shutdown returned %v and the log is %q, want nil and the panic logged", err, text.String())
 	}
 }
 
-// TestShutdown: requests in flight are completed, on loops and by net/http, and idle connections
-// are closed.
+// TestShutdown checks that requests in flight complete, on loops and with net/http, and that idle connections are
+// closed.
 func TestShutdown(t *testing.T) { eachTransport(t, testShutdown) }
 
 func testShutdown(t *testing.T, tr transport) {
@@ -280,7 +281,7 @@ func testShutdown(t *testing.T, tr transport) {
 	send(t, idle, "GET /async HTTP/1.1\r\nHost: a\r\n\r\n")
 	answer := bufio.NewReader(idle)
 	if r, err := http.ReadResponse(answer, nil); err != nil || r.StatusCode != http.StatusAccepted {
-		t.Fatal(r, err)
+		t.Fatalf("the first request got %v, %v, want status 202", r, err)
 	}
 	var busy []net.Conn
 	for _, path := range []string{"/async/wait", "/wait"} {
@@ -292,16 +293,16 @@ func testShutdown(t *testing.T, tr transport) {
 	ended := make(chan error, 1)
 	go func() { ended <- s.Shutdown(t.Context()) }()
 	if err := <-s.ended; !errors.Is(err, http.ErrServerClosed) {
-		t.Errorf("Serve ended with %v", err)
+		t.Errorf("Serve returned %v, want ErrServerClosed", err)
 	}
-	_, _ = io.Copy(io.Discard, answer) // until the idle connection is closed
+	_, _ = io.Copy(io.Discard, answer) // This returns when the idle connection is closed.
 	if len(ended) != 0 {
-		t.Error("the shutdown did not wait")
+		t.Error("Shutdown returned while requests were in flight, want it to wait")
 	}
 	close(e.onward)
 	for _, c := range busy {
 		if got := rest(t, c); !strings.HasPrefix(got, "HTTP/1.1 202") || !strings.Contains(got, "Connection: close") {
-			t.Errorf("got %q", got)
+			t.Errorf("a request in flight got %q, want status 202 with Connection: close", got)
 		}
 	}
 	if err := <-ended; err != nil {
@@ -309,11 +310,11 @@ func testShutdown(t *testing.T, tr transport) {
 	}
 	if c, err := net.Dial("tcp", s.addr); err == nil {
 		_ = c.Close()
-		t.Error("it still listens")
+		t.Error("the server accepted a connection after Shutdown, want an error")
 	}
 }
 
-// TestShutdownThatTakesTooLong: Close then cuts off the rest, and cancels the requests.
+// TestCloseAfterShutdownTimeout checks that Close closes the remaining connections and cancels their requests.
 func TestShutdownThatTakesTooLong(t *testing.T) { eachTransport(t, testShutdownThatTakesTooLong) }
 
 func testShutdownThatTakesTooLong(t *testing.T, tr transport) {
@@ -326,7 +327,7 @@ func testShutdownThatTakesTooLong(t *testing.T, tr transport) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := s.Shutdown(ctx); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v", err)
+		t.Errorf("Shutdown returned %v, want context.Canceled", err)
 	}
 	if err := s.Close(); err != nil {
 		t.Error(err)
@@ -335,13 +336,15 @@ func testShutdownThatTakesTooLong(t *testing.T, tr transport) {
 	<-e.gone
 }
 
-// TestTimeouts: clients that send nothing or half a head are disconnected; a request with half a
-// body goes to net/http.
+// TestTimeouts checks that clients that send nothing or half a head are disconnected, and that a request with half
+// a body goes to net/http.
 func TestTimeouts(t *testing.T) { eachTransport(t, testTimeouts) }
 
 func testTimeouts(t *testing.T, tr transport) {
 	server := limits(newEcho())
-	server.ReadHeaderTimeout, server.ReadTimeout, server.IdleTimeout = time.Millisecond, time.Second, time.Millisecond
+	server.ReadHeaderTimeout = time.Millisecond
+	server.ReadTimeout = time.Second
+	server.IdleTimeout = time.Millisecond
 	s := tr.serve(t, server, 100)
 	const request = "POST /async HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n"
 	var all sync.WaitGroup
@@ -356,22 +359,22 @@ func testTimeouts(t *testing.T, tr transport) {
 			c := s.dial(t)
 			send(t, c, sent)
 			if got := rest(t, c); !strings.HasPrefix(got, want) || want == "" && got != "" {
-				t.Errorf("%q: got %q", sent, got)
+				t.Errorf("sending %q got the response %q, want %q", sent, got, want)
 			}
 		})
 	}
 	all.Wait()
 }
 
-// TestNoTimeout: 0 means no timeout, as in net/http.
+// TestNoTimeout checks that a timeout of 0 means no timeout, as in net/http.
 func TestNoTimeout(t *testing.T) {
 	l := &loop{now: time.Now()}
 	if none, some := l.after(0), l.after(time.Second); !none.IsZero() || some.Sub(l.now) != time.Second {
-		t.Errorf("%v, %v", none, some)
+		t.Errorf("the deadlines for 0 and 1s are %v and %v, want the zero time and one second from now", none, some)
 	}
 }
 
-// TestConnectionLimit: further clients wait until another one leaves.
+// TestConnectionLimit checks that a client above the limit waits until another one disconnects.
 func TestConnectionLimit(t *testing.T) { eachTransport(t, testConnectionLimit) }
 
 func testConnectionLimit(t *testing.T, tr transport) {
@@ -380,15 +383,15 @@ func testConnectionLimit(t *testing.T, tr transport) {
 	go send(t, second, "GET /async/close HTTP/1.1\r\nHost: a\r\n\r\n") // With TLS, this waits for the handshake.
 	send(t, first, "GET /async HTTP/1.1\r\nHost: a\r\n\r\n")
 	if r, err := http.ReadResponse(bufio.NewReader(first), nil); err != nil || r.StatusCode != http.StatusAccepted {
-		t.Fatal(r, err)
+		t.Fatalf("the first client got %v, %v, want status 202", r, err)
 	}
 	_ = first.Close()
 	if got := rest(t, second); !strings.HasPrefix(got, "HTTP/1.1 202") {
-		t.Errorf("got %q", got)
+		t.Errorf("the second client got %q, want status 202", got)
 	}
 }
 
-// TestSlowReader: an answer larger than the client's buffers is sent in parts.
+// TestSlowReader checks that responses that exceed the client's buffers are sent in parts.
 func TestSlowReader(t *testing.T) { eachTransport(t, testSlowReader) }
 
 func testSlowReader(t *testing.T, tr transport) {
@@ -406,10 +409,10 @@ func testSlowReader(t *testing.T, tr transport) {
 	for i := range n {
 		r, err := http.ReadResponse(answers, nil)
 		if err != nil {
-			t.Fatalf("answer %d: %v", i, err)
+			t.Fatalf("reading response %d failed with %v, want a valid response", i, err)
 		}
 		if body, err := io.ReadAll(r.Body); err != nil || !strings.Contains(string(body), value) {
-			t.Fatalf("answer %d: %v, %q", i, err, body)
+			t.Fatalf("reading the body of response %d returned %v, %q, want the request's header value", i, err, body)
 		}
 	}
 }

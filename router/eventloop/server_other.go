@@ -9,20 +9,20 @@ import (
 	"golang.org/x/net/netutil"
 )
 
-// New returns a server with the handler and limits of server, for at most conns
-// connections; further clients wait to be accepted.
-func New(server *http.Server, conns int, secure Secure) Server {
-	return &limited{server, conns, secure}
+// New returns a server with the handler and the limits of server. It accepts at most maxConns connections at a time,
+// and further clients wait.
+func New(server *http.Server, maxConns int, secure Secure) Server {
+	return &limitedServer{server, maxConns, secure}
 }
 
-// limited is net/http with a limit of connections.
-type limited struct {
+// limitedServer is a net/http server with a limit on its connections.
+type limitedServer struct {
 	*http.Server
-	conns  int
-	secure Secure
+	maxConns int
+	secure   Secure
 }
 
 // Serve implements Server.
-func (l *limited) Serve(from net.Listener) error {
-	return l.Server.Serve(l.secure.apply(netutil.LimitListener(from, l.conns)))
+func (s *limitedServer) Serve(l net.Listener) error {
+	return s.Server.Serve(s.secure.apply(netutil.LimitListener(l, s.maxConns)))
 }

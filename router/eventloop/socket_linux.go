@@ -21,7 +21,7 @@ import (
 //   - While a loop owns the connection, no call blocks. Read returns errWouldBlock if no input has arrived, and Write
 //     buffers what the kernel does not accept, because crypto/tls cannot retry a write.
 //
-// The mode changes only while nobody else uses the connection.
+// The mode changes only while no other goroutine uses the connection.
 type socket struct {
 	local, remote net.Addr
 	freeSlot      func() // It may be called more than once.
@@ -83,7 +83,9 @@ func (s *socket) stopBlocking() error {
 	}
 	_ = s.blocking.Close() // The duplicate keeps the connection open.
 	s.blocking = nil
-	s.fd, s.readable, s.hungUp = fd, false, false
+	s.fd = fd
+	s.readable = false
+	s.hungUp = false
 	return nil
 }
 

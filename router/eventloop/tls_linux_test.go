@@ -15,7 +15,7 @@ import (
 	"testing"
 )
 
-// describer responds with how it was called and what it knows of the connection.
+// protocolHandler responds with the server that called it, the protocol and the TLS state.
 type describer struct{}
 
 func describe(how, proto string, state *tls.ConnectionState) []byte {
@@ -56,7 +56,8 @@ func get(client *http.Client, url string) (string, error) {
 	return string(body), err
 }
 
-// TestWhoServesTLS checks that a loop serves HTTP/1.1 over TLS, and that the handler sees the TLS state on every path.
+// TestTLSStateOnEveryPath checks that a loop serves HTTP/1.1 over TLS, and that the handler sees the TLS state on
+// every path.
 func TestWhoServesTLS(t *testing.T) {
 	tr, member := newTLSTransport(t, true)
 	certified := tr.client.Clone()
@@ -189,7 +190,7 @@ func TestHTTP2ConnectionLimit(t *testing.T) {
 	for i := range 3 {
 		client := httpClient(tr.client, true)
 		if _, err := get(client, "https://"+s.addr+"/async"); err != nil {
-			t.Fatalf("client %d: %v", i, err)
+			t.Fatalf("client %d failed with %v, want a response", i, err)
 		}
 		client.CloseIdleConnections()
 	}

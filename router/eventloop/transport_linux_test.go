@@ -65,7 +65,7 @@ func eachTransport(t *testing.T, test func(*testing.T, transport)) {
 	}
 }
 
-// serving is a server that runs until the test ends.
+// testServer is a server that runs until the test ends.
 type serving struct {
 	Server
 	client *tls.Config

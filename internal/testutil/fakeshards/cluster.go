@@ -1,5 +1,5 @@
-// Package fakeshards is a whole cluster in one process, with real state machines and without Raft, for tests
-// of the router and of what stands before it.
+// Package fakeshards simulates a whole cluster in one process, with real ledgers but without Raft. Tests of the
+// router and of the HTTP API use it.
 package fakeshards
 
 import (
@@ -16,42 +16,42 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// Cluster applies commands one after the other. If a command lacks
-// units, its shard first gets all units of the others. Tests can inject faults.
+// Cluster is a fake cluster that applies one command at a time. If a shard has too few units for a command, it
+// first receives all units from the other shards. Tests can inject faults.
 type Cluster struct {
 	nodes []shardrpc.NodeID
 
-	Mu     sync.Mutex
-	States []*ledger.State
+	Mu     sync.Mutex      // It guards the fields below.
+	States []*ledger.State // The ledger of each shard.
 	events []*events.Log
-	index  uint64              // of the last command, as of a log entry
-	Now    allocator.Millis    // log time
-	Seen   []allocator.Command // every command applied for a proposal
-	Reads  int                 // requests for buckets
-	// fault decides what happens to a proposal; nil: it is applied.
+	index  uint64              // The simulated log index of the last command.
+	Now    allocator.Millis    // The log time.
+	Seen   []allocator.Command // Every command that was applied for a proposal.
+	Reads  int                 // The number of Buckets requests that nodes have served.
+	// fault chooses the fault for each proposal. If it is nil, all proposals are applied.
 	fault func(p *shardrpc.Proposal) Fault
-	// Bend changes a report before it is answered.
+	// AlterReport, if set, modifies each bucket report before a node returns it.
 	Bend func(*allocator.BucketReport)
 	down map[shardrpc.NodeID]bool
-	held []func() // proposals that wait for Release
-	// Undelivered keeps messages between shards from being delivered.
+	held []func() // The proposals that wait for ReleaseHeld.
+	// HoldMessages stops the automatic delivery of messages between shards.
 	Undelivered bool
-	Waiting     map[allocator.ShardID]int // waiting requests per shard
+	Waiting     map[allocator.ShardID]int // The number of waiting requests that each shard reports.
 }
 
-// Fault is what happens to a proposal.
+// Fault is a failure that a test injects into a proposal.
 type Fault int
 
-// The faults.
+// These are the faults that a test can inject.
 const (
-	Fine        Fault = iota
-	LostAnswer        // applied, and the outcome is unknown
-	LostRequest       // not applied, and the outcome is unknown
-	Overload          // not applied
-	Hold              // applied by Release
+	Fine        Fault = iota // The proposal is applied normally.
+	LostAnswer               // The proposal is applied, but its outcome is reported as unknown.
+	LostRequest              // The proposal is not applied, and its outcome is reported as unknown.
+	Overload                 // The proposal is not applied, and the shard reports overload.
+	Hold                     // The proposal is not applied until ReleaseHeld is called.
 )
 
-// New makes shards spread over nodes n1, n2 and n3.
+// New returns a cluster whose shards are led by the nodes n1, n2 and n3 in turn.
 func New(t testing.TB, shards int) *Cluster {
 	t.Helper()
 	c := &Cluster{nodes: []shardrpc.NodeID{"n1", "n2", "n3"}, Now: 1_800_000_000_000, down: make(map[shardrpc.NodeID]bool)}
@@ -60,29 +60,33 @@ func New(t testing.TB, shards int) *Cluster {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.States, c.events = append(c.States, s), append(c.events, events.NewLog(1<<16))
+		c.States = append(c.States, s)
+		c.events = append(c.events, events.NewLog(1<<16))
 	}
 	return c
 }
 
-// Leader is the node that leads a shard.
+// Leader returns the node that leads a shard.
 func (c *Cluster) Leader(shard allocator.ShardID) shardrpc.NodeID {
 	return c.nodes[int(shard)%len(c.nodes)]
 }
 
-// Dispatcher makes a dispatcher that reaches the cluster.
+// Dispatcher returns a new dispatcher that is connected to the cluster until the test ends.
 func (c *Cluster) Dispatcher(t testing.TB) *shardrpc.Dispatcher {
 	dir := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: len(c.States)})
 	for _, id := range c.nodes {
 		dir.SetMember(id, &node{c: c, id: id})
 	}
-	dir.Statuses(t.Context()) // from now on it knows log time
+	dir.Statuses(t.Context()) // The directory learns the log time from the statuses.
 	d := shardrpc.NewDispatcher(shardrpc.DispatcherConfig{Directory: dir})
-	t.Cleanup(func() { d.Close(); dir.Close() })
+	t.Cleanup(func() {
+		d.Close()
+		dir.Close()
+	})
 	return d
 }
 
-// Misbehave injects faults into proposals from now on.
+// InjectFaults sets the function that chooses the fault for each later proposal. A nil function ends the faults.
 func (c *Cluster) Misbehave(f func(p *shardrpc.Proposal) Fault) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
@@ -94,7 +98,7 @@ func Always(f Fault) func(*shardrpc.Proposal) Fault {
 	return func(*shardrpc.Proposal) Fault { return f }
 }
 
-// Sequence injects one fault after the other, then none.
+// Sequence injects the given faults into consecutive proposals, and none after that.
 func Sequence(faults ...Fault) func(*shardrpc.Proposal) Fault {
 	return func(*shardrpc.Proposal) Fault {
 		if len(faults) == 0 {
@@ -106,14 +110,14 @@ func Sequence(faults ...Fault) func(*shardrpc.Proposal) Fault {
 	}
 }
 
-// Commands is the number of proposals applied.
+// CommandCount returns the number of proposals that were applied.
 func (c *Cluster) Commands() int {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	return len(c.Seen)
 }
 
-// Release applies the held proposals.
+// ReleaseHeld applies the proposals that the Hold fault has delayed.
 func (c *Cluster) Release() {
 	c.Mu.Lock()
 	held := c.held
@@ -124,14 +128,15 @@ func (c *Cluster) Release() {
 	}
 }
 
-// Pass lets log time pass.
+// AdvanceTime moves the log time forward.
 func (c *Cluster) Pass(span allocator.Millis) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	c.Now += span
 }
 
-// Must applies a command, and panics on an error of the state machine.
+// MustApply applies an encoded command to a shard's ledger, and panics if the ledger returns an error. The caller
+// must hold c.Mu if other goroutines use the cluster.
 func (c *Cluster) Must(shard allocator.ShardID, cmd []byte) allocator.Result {
 	s := c.States[shard]
 	if err := s.Begin(c.Now); err != nil {
@@ -150,7 +155,7 @@ func (c *Cluster) Must(shard allocator.ShardID, cmd []byte) allocator.Result {
 	return res
 }
 
-// pass lets a millisecond pass, and a shard do what is due. c.Mu is held.
+// tick advances the log time by a millisecond, and lets a shard do the work that is due. The caller must hold c.Mu.
 func (c *Cluster) pass(shard allocator.ShardID) {
 	c.Now++
 	if err := c.States[shard].Begin(c.Now); err != nil {
@@ -160,11 +165,12 @@ func (c *Cluster) pass(shard allocator.ShardID) {
 	c.events[shard].Add(c.index, c.States[shard].Events())
 }
 
-// apply applies a command like a shard's leader. c.Mu is held.
+// apply applies a command as a shard's leader would, including the transfers that it needs. The caller must hold
+// c.Mu.
 func (c *Cluster) apply(shard allocator.ShardID, cmd []byte) []byte {
 	decoded, err := allocator.DecodeCommand(cmd)
 	if err != nil {
-		panic(fmt.Sprintf("the router made a command that can't be read: %v", err))
+		panic(fmt.Sprintf("the router sent a command that cannot be decoded: %v", err))
 	}
 	c.Seen = append(c.Seen, decoded)
 	res := c.Must(shard, cmd)
@@ -172,7 +178,10 @@ func (c *Cluster) apply(shard allocator.ShardID, cmd []byte) []byte {
 		for _, short := range res.Shortages {
 			c.Pull(shard, short.SKU)
 		}
-		if res = c.Must(shard, cmd); len(res.Shortages) > 0 && (slices.Contains([]allocator.Kind{allocator.KindCount, allocator.KindChange, allocator.KindExchange}, decoded.Kind())) { // there are no more
+		res = c.Must(shard, cmd)
+		needsClusterTotal := []allocator.Kind{allocator.KindCount, allocator.KindChange, allocator.KindExchange}
+		if len(res.Shortages) > 0 && slices.Contains(needsClusterTotal, decoded.Kind()) {
+			// These commands are decided only once the leader states that the cluster has no more units.
 			res = c.Must(shard, allocator.Left{SKU: res.SKU, Units: res.Available}.AppendTo(slices.Clip(cmd)))
 		}
 	}
@@ -182,7 +191,8 @@ func (c *Cluster) apply(shard allocator.ShardID, cmd []byte) []byte {
 	return res.AppendTo(nil)
 }
 
-// Deliver delivers all messages, and those to which they lead. c.Mu is held.
+// DeliverAll delivers all messages between shards, including those that the deliveries cause. The caller must hold
+// c.Mu.
 func (c *Cluster) Deliver() {
 	for more := true; more; {
 		more = false
@@ -195,7 +205,7 @@ func (c *Cluster) Deliver() {
 	}
 }
 
-// Carry delivers the messages from one shard to another. c.Mu is held.
+// DeliverBetween delivers the pending messages from one shard to another. The caller must hold c.Mu.
 func (c *Cluster) Carry(from, to allocator.ShardID) {
 	messages, first := c.States[from].Outbox(to, 0, allocator.MaxMessages)
 	if len(messages) == 0 {
@@ -206,7 +216,7 @@ func (c *Cluster) Carry(from, to allocator.ShardID) {
 	c.Must(from, ack.AppendTo(nil))
 }
 
-// Pull moves all units of a SKU to a shard.
+// Pull transfers all available units of a SKU to one shard.
 func (c *Cluster) Pull(to allocator.ShardID, sku allocator.SKU) {
 	for i, s := range c.States {
 		from := allocator.ShardID(i)
@@ -219,7 +229,7 @@ func (c *Cluster) Pull(to allocator.ShardID, sku allocator.SKU) {
 	}
 }
 
-// Reserved is the sum of units in open reservations of a SKU.
+// Reserved returns the reserved units of a SKU, summed over all shards.
 func (c *Cluster) Reserved(sku allocator.SKU) (sum allocator.Quantity) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
@@ -229,7 +239,7 @@ func (c *Cluster) Reserved(sku allocator.SKU) (sum allocator.Quantity) {
 	return sum
 }
 
-// node is one node of a Cluster.
+// node implements shardrpc.Node for one node of a Cluster.
 type node struct {
 	c  *Cluster
 	id shardrpc.NodeID
@@ -254,7 +264,8 @@ func (n *node) Propose(p *shardrpc.Proposal) {
 	}
 }
 
-// serve applies a proposal, or its fault. c.Mu is held.
+// serve applies a proposal or injects its fault. It returns the zero Response for a held proposal. The caller must
+// hold c.Mu.
 func (c *Cluster) serve(p *shardrpc.Proposal, r shardrpc.Response) shardrpc.Response {
 	f := Fine
 	if c.fault != nil {
@@ -283,7 +294,7 @@ func (c *Cluster) done(p *shardrpc.Proposal) shardrpc.Response {
 	return shardrpc.Response{Outcome: shardrpc.Applied, Shard: p.Shard, Result: c.apply(p.Shard, p.Command)}
 }
 
-// answers reports whether a node answers for a shard, and the reason if not.
+// checkLeader returns ReasonNone if the node leads the shard. Otherwise, it returns ReasonNotLeader and the leader.
 func (n *node) answers(shard allocator.ShardID) (reason shardrpc.Reason, leader shardrpc.NodeID) {
 	if l := n.c.Leader(shard); l != n.id {
 		return shardrpc.ReasonNotLeader, l
@@ -302,9 +313,10 @@ func (n *node) Buckets(_ context.Context, r shardrpc.BucketsRequest) ([]shardrpc
 	var all []shardrpc.BucketAnswer
 	for _, shard := range r.Shards {
 		a := shardrpc.BucketAnswer{Shard: shard}
-		if a.Reason, a.Leader = n.answers(shard); a.Reason == shardrpc.ReasonNone {
+		a.Reason, a.Leader = n.answers(shard)
+		if a.Reason == shardrpc.ReasonNone {
 			report := n.c.States[shard].Bucket(r.SKU)
-			for report.Counting { // goes on with time, as shards do without being asked
+			for report.Counting { // A real shard finishes this count in the background.
 				n.c.pass(shard)
 				report = n.c.States[shard].Bucket(r.SKU)
 			}
@@ -336,7 +348,8 @@ func (n *node) Reservation(_ context.Context, r shardrpc.ReservationRequest) (a 
 	if n.c.down[n.id] {
 		return a, shardrpc.ErrUnreachable
 	}
-	if a.Reason, a.Leader = n.answers(r.ID.Shard); a.Reason == shardrpc.ReasonNone {
+	a.Reason, a.Leader = n.answers(r.ID.Shard)
+	if a.Reason == shardrpc.ReasonNone {
 		a.Reservation, a.Found = n.c.States[r.ID.Shard].Sale(r.ID)
 		a.Found = a.Found && (r.Late || a.Reservation.Created != 0)
 	}
@@ -350,7 +363,8 @@ func (n *node) SKUs(_ context.Context, r shardrpc.SKUsRequest) (a shardrpc.SKUsA
 	if n.c.down[n.id] {
 		return a, shardrpc.ErrUnreachable
 	}
-	if a.Reason, a.Leader = n.answers(r.Shard); a.Reason == shardrpc.ReasonNone {
+	a.Reason, a.Leader = n.answers(r.Shard)
+	if a.Reason == shardrpc.ReasonNone {
 		view := n.c.States[r.Shard].Freeze()
 		a = r.Of(view, ledger.Names{}.Of(view))
 	}
@@ -397,7 +411,8 @@ func (n *node) Samples(context.Context, int64) ([]byte, error) { return nil, nil
 func (n *node) Open(_ context.Context, r shardrpc.OpenRequest) (a shardrpc.OpenAnswer, err error) {
 	n.c.Mu.Lock()
 	defer n.c.Mu.Unlock()
-	if a.Reason, a.Leader = n.answers(r.Shard); a.Reason == shardrpc.ReasonNone {
+	a.Reason, a.Leader = n.answers(r.Shard)
+	if a.Reason == shardrpc.ReasonNone {
 		view := n.c.States[r.Shard].Freeze()
 		a.Reservations, a.Sales = view.Open(r.Filter, r.Limit), view.Outlived(r.SoldBefore)
 	}
@@ -414,7 +429,8 @@ func (n *node) Events(_ context.Context, r shardrpc.EventsRequest, take func([]b
 		a.Next.Index = n.c.index + 1
 	} else {
 		var page []byte
-		if page, a.Next, err = n.c.events[r.Shard].From(r.From); len(page) > 0 {
+		page, a.Next, err = n.c.events[r.Shard].From(r.From)
+		if len(page) > 0 {
 			pages = append(pages, page)
 		}
 	}

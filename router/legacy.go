@@ -1,0 +1,18 @@
+package router
+
+import (
+	"stockade/raftfsm/format"
+	"stockade/shard/shardrpc"
+)
+
+// requireFormat4 is requireFormat for the commands and fields that format 4 introduced.
+func (r *core) upgraded() error { return r.knows(format.Receipts) }
+
+// requireFormat returns an *Unavailable if the cluster uses a format older than the given one. Shards cannot apply the
+// commands of a newer format until the upgrade is finalized.
+func (r *core) knows(since format.Version) error {
+	if r.members.Cluster().Format >= since {
+		return nil
+	}
+	return &Unavailable{Reason: shardrpc.ReasonNotReady, Local: true}
+}
