@@ -12,178 +12,178 @@ import (
 
 // ActAsync applies an action, such as a confirm or a cancel, to a reservation. Every action is safe to retry, except a
 // return without an idempotency key.
-func (r *reservations) ActAsync(ctx context.Context, a *api.Action, done func(allocator.Result, error)) Pending {
-	p, err := r.action(a)
+func (r *reservationOps) ActAsync(ctx context.Context, a *api.Action, done func(allocator.Result, error)) Pending {
+	p, err := r.actionProposal(a)
 	if err != nil {
 		done(allocator.Result{}, err)
 		return Pending{}
 	}
-	return r.ask(ctx, anyOther, p, done)
+	return r.submit(ctx, priorityHighest, p, done)
 }
 
 // Act is like ActAsync, but waits for the result.
-func (r *reservations) Act(ctx context.Context, a *api.Action) (allocator.Result, error) {
-	p, err := r.action(a)
+func (r *reservationOps) Act(ctx context.Context, a *api.Action) (allocator.Result, error) {
+	p, err := r.actionProposal(a)
 	if err != nil {
 		return allocator.Result{}, err
 	}
-	return r.askAndWait(ctx, anyOther, p)
+	return r.submitAndWait(ctx, priorityHighest, p)
 }
 
 // actionProposal encodes an action for the shard that the reservation ID names. It returns an *Invalid for an
 // invalid action, the error of parseID for a bad ID, and an *Unavailable if the action needs a newer format.
-func (r *reservations) action(a *api.Action) (*proposal, error) {
+func (r *reservationOps) actionProposal(a *api.Action) (*proposal, error) {
 	id, err := r.parseID(a.ID)
 	if err != nil {
 		return nil, err
 	}
-	lines, choice, err := r.cart(a.Lines)
+	lines, search, err := r.parseCart(a.Lines)
 	if err != nil {
 		return nil, err
 	}
-	if choice != nil && a.Op != api.ActionChange && a.Op != api.ActionExchange {
-		return nil, invalid(api.FieldAt("/lines", onlyWhatItHas))
+	if search != nil && a.Op != api.ActionChange && a.Op != api.ActionExchange {
+		return nil, invalidField(api.FieldAt("/lines", exactLinesRequiredDetail))
 	}
 	var cmd allocator.Command
 	switch a.Op {
 	case api.ActionConfirm:
 		cmd = &allocator.Confirm{ID: id, Lines: lines, IfMatch: uint64(a.Revision)}
 		if a.Revision != 0 {
-			err = r.knows(format.Facts)
+			err = r.requireFormat(format.Facts)
 		}
 	case api.ActionCancel:
 		cmd = &allocator.Cancel{ID: id}
 	case api.ActionExtend:
 		cmd = &allocator.Extend{ID: id, TTL: allocator.Millis(a.TTLSeconds) * 1000}
 	case api.ActionChange:
-		cmd, err = r.changeCommand(a, id, lines, choice)
+		cmd, err = r.changeCommand(a, id, lines, search)
 	case api.ActionExchange:
-		cmd, err = r.exchangeCommand(a, id, lines, choice)
+		cmd, err = r.exchangeCommand(a, id, lines, search)
 	case api.ActionReturn:
 		cmd, err = r.returnCommand(a, id, lines)
 	case api.ActionShip:
-		cmd, err = r.shipCommand(a, id, lines), r.upgraded()
+		cmd, err = r.shipCommand(a, id, lines), r.requireFormat4()
 	}
 	if err == nil {
-		err = r.dated("/happened_at", a.HappenedAt)
+		err = r.checkEventTime("/happened_at", a.HappenedAt)
 	}
 	if err != nil {
 		return nil, err
 	}
 	p := newProposal(id.Shard, cmd)
-	p.choice = choice
+	p.search = search
 	return p, nil
 }
 
 // changeCommand builds the command that changes an open reservation. search is nil unless a line is flexible.
-func (r *reservations) changeCommand(
-	a *api.Action, id allocator.ReservationID, lines []allocator.Line, choice *choice,
+func (r *reservationOps) changeCommand(
+	a *api.Action, id allocator.ReservationID, lines []allocator.Line, search *cartSearch,
 ) (*allocator.Change, error) {
-	if err := r.upgraded(); err != nil {
+	if err := r.requireFormat4(); err != nil {
 		return nil, err
 	}
 	cmd := &allocator.Change{
-		Key:          r.hash.key(domainChange, id.String(), a.IdempotencyKey),
+		Key:          r.hasher.commandKey(domainChange, id.String(), a.IdempotencyKey),
 		KeyTime:      keyTime(a.IdempotencyKey),
 		ID:           id,
 		IfMatch:      uint64(a.Revision),
 		TTL:          allocator.Millis(a.TTLSeconds) * 1000,
-		Buyer:        r.hash.buyer(a.BuyerID),
+		Buyer:        r.hasher.buyerHash(a.BuyerID),
 		BuyerID:      a.BuyerID,
 		HasReference: a.Reference != nil,
 		Lines:        lines,
 	}
-	if choice != nil {
+	if search != nil {
 		cmd.Choice = true
-		cmd.InStock = choice.there(lines)
-		choice.holds = true
+		cmd.InStock = search.inStockMask(lines)
+		search.isChange = true
 	}
 	if cmd.HasReference {
 		cmd.Reference = *a.Reference
 	}
-	cmd.Body = r.hash.fingerprint(newBody(domainChange).number(a.Revision).number(int64(cmd.TTL)).text(cmd.BuyerID).
-		flags(cmd.HasReference).text(cmd.Reference).lines(lines).choice(choice))
+	cmd.Body = r.hasher.fingerprint(newBody(domainChange).number(a.Revision).number(int64(cmd.TTL)).text(cmd.BuyerID).
+		flags(cmd.HasReference).text(cmd.Reference).lines(lines).flexibleLines(search))
 	return cmd, nil
 }
 
-const onlyWhatItHas = "must list an exact sku and quantity from the reservation: any_of and at_least are allowed only for units that are being reserved"
+const exactLinesRequiredDetail = "must list an exact sku and quantity from the reservation: any_of and at_least are allowed only for units that are being reserved"
 
 // exchangeCommand builds the command that exchanges units of a confirmed reservation for units of other SKUs. search
 // is nil unless a line is flexible.
-func (r *reservations) exchangeCommand(
-	a *api.Action, id allocator.ReservationID, lines []allocator.Line, choice *choice,
+func (r *reservationOps) exchangeCommand(
+	a *api.Action, id allocator.ReservationID, lines []allocator.Line, search *cartSearch,
 ) (*allocator.Exchange, error) {
 	if slices.ContainsFunc(a.InsteadOf, func(l api.Line) bool { return l.AnyOf != nil || l.AtLeast != 0 || l.Quantity == 0 }) {
-		return nil, invalid(api.FieldAt("/instead_of", onlyWhatItHas))
+		return nil, invalidField(api.FieldAt("/instead_of", exactLinesRequiredDetail))
 	}
 	if len(a.InsteadOf) > 0 && slices.ContainsFunc(a.Lines, func(l api.Line) bool { return l.AtLeast != 0 }) {
-		return nil, invalid(api.FieldAt("/instead_of", "cannot be combined with at_least, because the order could end up with fewer units than the buyer paid for"))
+		return nil, invalidField(api.FieldAt("/instead_of", "cannot be combined with at_least, because the order could end up with fewer units than the buyer paid for"))
 	}
-	less, err := mergeLines(a.InsteadOf)
+	returned, err := mergeLines(a.InsteadOf)
 	cmd := &allocator.Exchange{
-		Key:       r.hash.key(domainExchange, id.String(), a.IdempotencyKey),
+		Key:       r.hasher.commandKey(domainExchange, id.String(), a.IdempotencyKey),
 		KeyTime:   keyTime(a.IdempotencyKey),
 		ID:        id,
 		Lines:     lines,
-		InsteadOf: less,
-		Body: r.hash.fingerprint(
-			newBody(domainExchange).number(int64(len(less))).lines(less).lines(lines).choice(choice)),
+		InsteadOf: returned,
+		Body: r.hasher.fingerprint(
+			newBody(domainExchange).number(int64(len(returned))).lines(returned).lines(lines).flexibleLines(search)),
 	}
-	if choice != nil {
-		cmd.Choice, cmd.InStock = true, choice.there(lines)
+	if search != nil {
+		cmd.Choice, cmd.InStock = true, search.inStockMask(lines)
 	}
-	for _, l := range less {
-		mayUseSKU := func(line pick) bool { return choice.names(&line, string(l.SKU)) }
-		if choice != nil && slices.ContainsFunc(choice.picks, mayUseSKU) {
-			return nil, insteadOfItself(l.SKU)
+	for _, l := range returned {
+		mayUseSKU := func(line cartLine) bool { return search.lineMayUse(&line, string(l.SKU)) }
+		if search != nil && slices.ContainsFunc(search.cartLines, mayUseSKU) {
+			return nil, sameSKUExchangeError(l.SKU)
 		}
 	}
-	return cmd, cmp.Or(err, checkExchange(cmd), r.knows(format.Facts))
+	return cmd, cmp.Or(err, checkExchange(cmd), r.requireFormat(format.Facts))
 }
 
 // checkExchange returns an *Invalid if an exchange both reserves and returns the same SKU.
 func checkExchange(cmd *allocator.Exchange) error {
 	for _, l := range cmd.InsteadOf {
 		if slices.ContainsFunc(cmd.Lines, func(o allocator.Line) bool { return o.SKU == l.SKU }) {
-			return insteadOfItself(l.SKU)
+			return sameSKUExchangeError(l.SKU)
 		}
 	}
 	return nil
 }
 
-func insteadOfItself(sku allocator.SKU) error {
-	return invalid(api.FieldAt("/instead_of", "lists SKU "+string(sku)+", which is also in lines: list only the difference"))
+func sameSKUExchangeError(sku allocator.SKU) error {
+	return invalidField(api.FieldAt("/instead_of", "lists SKU "+string(sku)+", which is also in lines: list only the difference"))
 }
 
 // returnCommand builds the command that returns sold units.
 //
 // Before format 4, a reservation cannot change its buyer, so all reservations of a buyer are on the buyer's home
 // shard. The router can then reject a wrong buyer ID from the shard number alone.
-func (r *reservations) returnCommand(
+func (r *reservationOps) returnCommand(
 	a *api.Action, id allocator.ReservationID, lines []allocator.Line,
 ) (*allocator.Return, error) {
 	body := newBody(domainReturn).lines(lines)
 	if a.BuyerID != "" {
-		if r.hash.home(a.BuyerID, r.inUse) != id.Shard && r.upgraded() != nil {
-			return nil, invalid(api.FieldAt("/buyer_id", "does not match the buyer of this reservation"))
+		if r.hasher.homeShard(a.BuyerID, r.anchorShards) != id.Shard && r.requireFormat4() != nil {
+			return nil, invalidField(api.FieldAt("/buyer_id", "does not match the buyer of this reservation"))
 		}
 		body = body.text(a.BuyerID)
 	}
 	if a.From != "" || a.Disposition != "" {
-		if err := r.upgraded(); err != nil {
+		if err := r.requireFormat4(); err != nil {
 			return nil, err
 		}
 		body = newBody(domainReturn).lines(lines).text(a.BuyerID).text(string(a.From)).text(string(a.Disposition))
 	}
 	cmd := &allocator.Return{
-		Key: r.hash.key(domainReturn, id.String(), a.IdempotencyKey), Body: r.hash.fingerprint(body), ID: id, Lines: lines,
+		Key: r.hasher.commandKey(domainReturn, id.String(), a.IdempotencyKey), Body: r.hasher.fingerprint(body), ID: id, Lines: lines,
 	}
 	if a.IdempotencyKey != "" && len(lines) > 0 || r.members.Cluster().Format >= format.Receipts {
 		cmd.Late = true
-		cmd.KeyTime = partTime(a, lines)
-		cmd.Buyer = r.hash.buyer(a.BuyerID)
+		cmd.KeyTime = partialKeyTime(a, lines)
+		cmd.Buyer = r.hasher.buyerHash(a.BuyerID)
 		cmd.Unkeyed = a.IdempotencyKey == ""
-		cmd.From, cmd.WriteOff = returnFrom[a.From], a.Disposition == api.DispositionWriteOff
+		cmd.From, cmd.WriteOff = returnSources[a.From], a.Disposition == api.DispositionWriteOff
 		cmd.At = allocator.Millis(a.HappenedAt)
 	}
 	return cmd, nil
@@ -192,24 +192,24 @@ func (r *reservations) returnCommand(
 // partialKeyTime returns the time in the idempotency key of a partial return or shipment. It returns 0 if the
 // action has no lines. Such an action covers all remaining units and can take effect only once, so its key may be
 // of any age.
-func partTime(a *api.Action, lines []allocator.Line) allocator.Millis {
+func partialKeyTime(a *api.Action, lines []allocator.Line) allocator.Millis {
 	if len(lines) == 0 {
 		return 0
 	}
 	return keyTime(a.IdempotencyKey)
 }
 
-var returnFrom = map[api.ReturnFrom]allocator.ReturnFrom{
+var returnSources = map[api.ReturnFrom]allocator.ReturnFrom{
 	api.FromUnshipped: allocator.FromUnshipped, api.FromShipped: allocator.FromShipped,
 }
 
 // shipCommand builds the command that reports a shipment. A shipment without lines is idempotent by itself, so it
 // needs no key.
-func (r *reservations) shipCommand(a *api.Action, id allocator.ReservationID, lines []allocator.Line) *allocator.Ship {
+func (r *reservationOps) shipCommand(a *api.Action, id allocator.ReservationID, lines []allocator.Line) *allocator.Ship {
 	cmd := &allocator.Ship{ID: id, Lines: lines, At: allocator.Millis(a.HappenedAt)}
 	if a.IdempotencyKey != "" {
-		cmd.Key, cmd.KeyTime = r.hash.key(domainShip, id.String(), a.IdempotencyKey), partTime(a, lines)
-		cmd.Body = r.hash.fingerprint(newBody(domainShip).lines(lines))
+		cmd.Key, cmd.KeyTime = r.hasher.commandKey(domainShip, id.String(), a.IdempotencyKey), partialKeyTime(a, lines)
+		cmd.Body = r.hasher.fingerprint(newBody(domainShip).lines(lines))
 	}
 	return cmd
 }

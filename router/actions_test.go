@@ -16,9 +16,9 @@ import (
 func TestActions(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
-	put(t, r, "a", 10)
+	mustCreateSKU(t, r, "a", 10)
 	ctx := t.Context()
-	id := reserve(t, r, one("a", 4, "k")).Reservation.ID
+	id := mustReserve(t, r, singleRequest("a", 4, "k")).Reservation.ID
 
 	got, err := r.act(ctx, id, api.Action{Op: api.ActionExtend, TTLSeconds: 3600})
 	if err != nil || got.Reservation.Expires-c.Now != 3600_000 {
@@ -29,19 +29,19 @@ func TestActions(t *testing.T) {
 		t.Errorf("confirm returned %+v, %v, want 3 confirmed units", got, err)
 	}
 	_, err = r.act(ctx, id, api.Action{Op: api.ActionCancel})
-	if refusal, _ := errors.AsType[*Refusal](err); refusal == nil || refusal.Code != allocator.CodeReservationConfirmed || refusal.Reservation.ID != id {
+	if rejection, _ := errors.AsType[*Refusal](err); rejection == nil || rejection.Code != allocator.CodeReservationConfirmed || rejection.Reservation.ID != id {
 		t.Errorf("cancel after confirm returned %+v, want CodeReservationConfirmed with the reservation", err)
 	}
-	giveBack := func(units int64) (allocator.Result, error) {
+	returnUnits := func(units int64) (allocator.Result, error) {
 		return r.act(ctx, id, api.Action{Op: api.ActionReturn, Lines: []api.Line{{SKU: "a", Quantity: units}}, IdempotencyKey: "return-1"})
 	}
 	for i, replayed := range []bool{false, true} {
-		got, err = giveBack(1)
+		got, err = returnUnits(1)
 		if err != nil || got.Replayed != replayed || got.Reservation.Lines[0].Quantity != 2 {
 			t.Errorf("return %d returned %+v, %v, want 2 units left and Replayed = %v", i, got, err, replayed)
 		}
 	}
-	if _, err := giveBack(2); !refusedWith(err, allocator.CodeKeyReused) {
+	if _, err := returnUnits(2); !isRejectedWith(err, allocator.CodeKeyReused) {
 		t.Errorf("a different return with the same key returned %v, want CodeKeyReused", err)
 	}
 	if s, err := r.Stock(ctx, "a", true); err != nil || s.Sums().Committed != 2 || s.Available() != 8 {
@@ -49,30 +49,30 @@ func TestActions(t *testing.T) {
 	}
 }
 
-func TestNobodysReservation(t *testing.T) {
+func TestUnknownReservation(t *testing.T) {
 	r := newFakeCluster(t, 4).router(t)
 	for _, id := range []allocator.ReservationID{{Shard: 1, Seq: 99}, {Shard: 4, Seq: 1}} {
-		if _, err := r.Confirm(t.Context(), id); !refusedWith(err, allocator.CodeReservationNotFound) {
+		if _, err := r.Confirm(t.Context(), id); !isRejectedWith(err, allocator.CodeReservationNotFound) {
 			t.Errorf("confirming %s returned %v, want CodeReservationNotFound", id, err)
 		}
-		if _, err := r.Reservation(t.Context(), r.IDs().Format(id)); !refusedWith(err, allocator.CodeReservationNotFound) {
+		if _, err := r.Reservation(t.Context(), r.IDs().Format(id)); !isRejectedWith(err, allocator.CodeReservationNotFound) {
 			t.Errorf("reading %s returned %v, want CodeReservationNotFound", id, err)
 		}
 	}
 }
 
 // TestBatchOutcomesKeepOrder checks the order of the outcomes of a batch whose items end in different ways.
-func TestBatchesKeepTheirOrder(t *testing.T) {
+func TestBatchOutcomesKeepOrder(t *testing.T) {
 	c := newFakeCluster(t, 8)
 	r := c.router(t)
-	put(t, r, "a", 60)
+	mustCreateSKU(t, r, "a", 60)
 	var reqs []api.ReserveBatchItem
 	for i := range 100 {
-		req := one("a", 1, fmt.Sprint("key-", i))
+		req := singleRequest("a", 1, fmt.Sprint("key-", i))
 		req.Reference = fmt.Sprint(i)
 		switch i % 5 {
 		case 3:
-			req = cart("", api.Line{SKU: "a", Quantity: allocator.MaxQuantity}, api.Line{SKU: "a", Quantity: 1})
+			req = cartRequest("", api.Line{SKU: "a", Quantity: allocator.MaxQuantity}, api.Line{SKU: "a", Quantity: 1})
 		case 4:
 			req.SKU = "nothing"
 		}
@@ -88,7 +88,7 @@ func TestBatchesKeepTheirOrder(t *testing.T) {
 				t.Errorf("item %d returned %v, want an *Invalid", i, o.Err)
 			}
 		case 4:
-			if !refusedWith(o.Err, allocator.CodeSKUNotFound) {
+			if !isRejectedWith(o.Err, allocator.CodeSKUNotFound) {
 				t.Errorf("item %d returned %v, want CodeSKUNotFound", i, o.Err)
 			}
 		default:
@@ -111,8 +111,8 @@ func TestBatchesKeepTheirOrder(t *testing.T) {
 
 // TestBatchEndsWithItsContext checks that a canceled or expired context gives the pending items an unknown outcome,
 // and that the completed items keep theirs.
-func TestBatchEndsWithItsCaller(t *testing.T) {
-	for name, end := range map[string]func(context.Context) (context.Context, context.CancelFunc){
+func TestBatchEndsWithItsContext(t *testing.T) {
+	for name, release := range map[string]func(context.Context) (context.Context, context.CancelFunc){
 		"deadline": func(ctx context.Context) (context.Context, context.CancelFunc) {
 			return context.WithTimeout(ctx, 100*time.Millisecond)
 		},
@@ -126,12 +126,12 @@ func TestBatchEndsWithItsCaller(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
 				c := newFakeCluster(t, 1)
 				r := c.router(t)
-				put(t, r, "a", 10)
+				mustCreateSKU(t, r, "a", 10)
 				c.Misbehave(fakeshards.Sequence(fakeshards.Fine, fakeshards.Hold))
-				ctx, cancel := end(t.Context())
+				ctx, cancel := release(t.Context())
 				defer cancel()
 				began := time.Now()
-				out, _ := r.ReserveBatch(ctx, []api.ReserveBatchItem{one("a", 1, "done"), one("a", 1, "open")})
+				out, _ := r.ReserveBatch(ctx, []api.ReserveBatchItem{singleRequest("a", 1, "done"), singleRequest("a", 1, "open")})
 				var unknown *UnknownOutcome
 				if out[0].Err != nil || !errors.As(out[1].Err, &unknown) {
 					t.Errorf("the items returned %v and %v, want success and an unknown outcome", out[0].Err, out[1].Err)
@@ -147,11 +147,11 @@ func TestBatchEndsWithItsCaller(t *testing.T) {
 
 // TestBuyerUsage checks that the count comes from the buyer's home shard, even if that shard has never sold the
 // SKU, and that the anchor shard decides whether the SKU exists.
-func TestBuyerCount(t *testing.T) {
+func TestBuyerUsage(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
 	ctx := t.Context()
-	put(t, r, "a", 10, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 3 })
+	mustCreateSKU(t, r, "a", 10, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 3 })
 	counted := func(buyer string, want int64) {
 		t.Helper()
 		if got, err := r.Buyer(ctx, "a", buyer, false); err != nil || got != (api.Buyer{SKU: "a", BuyerID: buyer, Counted: want, MaxPerBuyer: 3}) {
@@ -161,7 +161,7 @@ func TestBuyerCount(t *testing.T) {
 	for i := range 8 { // The buyers have different home shards.
 		buyer := fmt.Sprint("buyer-", i)
 		counted(buyer, 0)
-		id := reserve(t, r, by(buyer, one("a", 1, ""))).Reservation.ID
+		id := mustReserve(t, r, withBuyer(buyer, singleRequest("a", 1, ""))).Reservation.ID
 		counted(buyer, 1)
 		_, err := r.Buyer(ctx, "a", buyer, true)
 		if err != nil {
@@ -173,7 +173,7 @@ func TestBuyerCount(t *testing.T) {
 			t.Errorf("a return with the wrong buyer returned %v, want an *Invalid for /buyer_id", err)
 		}
 	}
-	if _, err := r.Buyer(ctx, "none", "ann", false); !refusedWith(err, allocator.CodeSKUNotFound) {
+	if _, err := r.Buyer(ctx, "none", "ann", false); !isRejectedWith(err, allocator.CodeSKUNotFound) {
 		t.Errorf("the usage of an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }

@@ -12,63 +12,63 @@ import (
 // priority determines which operations are rejected first under overload. An operation with the value n must leave
 // 1/n of the in-flight limit free for more important operations. Buyers' reads are therefore rejected first, and
 // confirmations last.
-type rank int64
+type priority int64
 
 const (
-	aRead        rank = 2
-	aReservation rank = 8
-	anyOther     rank = math.MaxInt64 // Confirmations, cancellations and administration may use all permits.
+	priorityRead        priority = 2
+	priorityReservation priority = 8
+	priorityHighest     priority = math.MaxInt64 // Confirmations, cancellations and administration may use all permits.
 )
 
 // permits is the capacity that a request takes from the router's two admission limits.
-type places struct {
-	work    int64 // The number of operations that do not wait for units.
-	waiting int64 // The number of reservations that may wait for units.
+type permits struct {
+	inFlight int64 // The number of operations that do not wait for units.
+	waiting  int64 // The number of reservations that may wait for units.
 	// extraLines counts the cart lines after the first of each reservation in inFlight. Each line can need a
 	// transfer, so a cart costs about as much as one reservation per line.
 	extraLines int64
 }
 
 // onePermit is the capacity that a read, or another operation without a proposal, takes.
-var aPlace = places{work: 1}
+var onePermit = permits{inFlight: 1}
 
 // addRequest adds the permit for one command, which may wait for units for up to wait.
-func (n *places) add(wait time.Duration) {
+func (n *permits) addRequest(wait time.Duration) {
 	if wait > 0 {
 		n.waiting++
 	} else {
-		n.work++
+		n.inFlight++
 	}
 }
 
 // addCartLines counts the extra lines of a reservation. Reservations that wait for units have a separate limit.
-func (n *places) addLines(req *api.ReserveBatchItem) {
+func (n *permits) addCartLines(req *api.ReserveBatchItem) {
 	if req.WaitMS == 0 && len(req.Lines) > 1 {
 		n.extraLines += int64(len(req.Lines) - 1)
 	}
 }
 
-// cost returns how much of the in-flight limit a request uses. Extra lines use at most a quarter of the limit, so
+// inFlightCost returns how much of the in-flight limit a request uses. Extra lines use at most a quarter of the limit, so
 // that an idle router admits the largest valid batch.
-func (r *core) cost(n places) int64 {
-	return n.work + min(n.extraLines, r.limit/4)
+func (r *core) inFlightCost(n permits) int64 {
+	return n.inFlight + min(n.extraLines, r.inFlightLimit/4)
 }
 
 // acquirePermits admits a request. It returns an *Unavailable if too many requests are in progress or the deadline
 // has passed. After success, the caller must call releasePermits.
-func (r *core) enter(ctx context.Context, of rank, n places) error {
+func (r *core) acquirePermits(ctx context.Context, prio priority, n permits) error {
 	if deadline, ok := ctx.Deadline(); ctx.Err() != nil || ok && !deadline.After(time.Now()) {
 		return &Unavailable{Reason: shardrpc.ReasonDeadline, Local: true}
 	}
-	if !r.waiting.enter(n.waiting) {
+	if !r.waiting.tryAcquire(n.waiting) {
 		return &Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true, Waiting: true}
 	}
-	if r.inFlight.Add(r.cost(n)) > r.limit-r.limit/int64(of) {
-		r.inFlight.Add(-r.cost(n))
-		r.waiting.living.Add(-n.waiting)
+	if r.inFlight.Add(r.inFlightCost(n)) > r.inFlightLimit-r.inFlightLimit/int64(prio) {
+		r.inFlight.Add(-r.inFlightCost(n))
+		r.waiting.requests.Add(-n.waiting)
 		return &Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true}
 	}
-	r.metrics.inFlight.Add(float64(n.work))
+	r.metrics.inFlight.Add(float64(n.inFlight))
 	if n.waiting != 0 {
 		r.metrics.waiting.Add(float64(n.waiting))
 	}
@@ -76,33 +76,33 @@ func (r *core) enter(ctx context.Context, of rank, n places) error {
 }
 
 // releasePermits frees the capacity that acquirePermits took.
-func (r *core) leave(n places) {
-	r.inFlight.Add(-r.cost(n))
-	r.metrics.inFlight.Sub(float64(n.work))
+func (r *core) releasePermits(n permits) {
+	r.inFlight.Add(-r.inFlightCost(n))
+	r.metrics.inFlight.Sub(float64(n.inFlight))
 	if n.waiting != 0 {
-		r.waiting.living.Add(-n.waiting)
+		r.waiting.requests.Add(-n.waiting)
 		r.metrics.waiting.Sub(float64(n.waiting))
 	}
 }
 
 // admitBlocking admits an operation that blocks until it has its result. The returned context ends at the
 // operation's deadline. The caller must call release when the operation is complete.
-func (r *core) during(ctx context.Context, of rank) (limited context.Context, end func(), err error) {
-	if err := r.enter(ctx, of, aPlace); err != nil {
+func (r *core) admitBlocking(ctx context.Context, prio priority) (bounded context.Context, release func(), err error) {
+	if err := r.acquirePermits(ctx, prio, onePermit); err != nil {
 		return nil, nil, err
 	}
-	limited, cancel := bounded(ctx)
-	end = func() {
+	bounded, cancel := withDeadlineTimer(ctx)
+	release = func() {
 		cancel()
-		r.leave(aPlace)
+		r.releasePermits(onePermit)
 	}
-	return limited, end, nil
+	return bounded, release, nil
 }
 
 // withDeadlineTimer returns a context with a timer for the deadline of ctx, or for the default timeout. Only
 // operations that block on a context need the timer. Proposals carry their deadline instead, because a timer per
 // request would take 3 % of a reservation's CPU time.
-func bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+func withDeadlineTimer(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(shardrpc.DefaultTimeout)

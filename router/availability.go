@@ -13,71 +13,71 @@ import (
 // AvailabilityAsync reports how many units of a SKU can be reserved. A strong read is linearizable. Other reads may
 // be stale by a few milliseconds, and use the cached levels if possible. A read that needs the shards runs on its
 // own goroutine. It can be rejected with CodeSKUNotFound.
-func (r *stock) AvailabilityAsync(ctx context.Context, sku string, strong bool, done func(api.Availability, error)) {
-	if err := r.enter(ctx, aRead, aPlace); err != nil {
+func (r *stockOps) AvailabilityAsync(ctx context.Context, sku string, strong bool, done func(api.Availability, error)) {
+	if err := r.acquirePermits(ctx, priorityRead, onePermit); err != nil {
 		done(api.Availability{}, err)
 		return
 	}
 	if !strong {
-		if a, ok := r.levelled(allocator.SKU(sku)); ok {
-			r.leave(aPlace)
+		if a, ok := r.availabilityFromLevels(allocator.SKU(sku)); ok {
+			r.releasePermits(onePermit)
 			done(a, nil)
 			return
 		}
 	}
 	go func() {
-		ctx, cancel := bounded(ctx)
-		a, err := r.askForAvailability(ctx, allocator.SKU(sku), strong)
+		ctx, cancel := withDeadlineTimer(ctx)
+		a, err := r.availabilityFromShards(ctx, allocator.SKU(sku), strong)
 		cancel()
-		r.leave(aPlace)
+		r.releasePermits(onePermit)
 		done(a, err)
 	}()
 }
 
 // availabilityFromShards reads the availability of a SKU from all active shards.
-func (r *stock) askForAvailability(ctx context.Context, sku allocator.SKU, strong bool) (api.Availability, error) {
+func (r *stockOps) availabilityFromShards(ctx context.Context, sku allocator.SKU, strong bool) (api.Availability, error) {
 	if strong {
-		return r.certified(ctx, sku)
+		return r.strongAvailability(ctx, sku)
 	}
 	asOf := r.now()
-	all, ok := r.looks.read(ctx, sku)
+	cut, ok := r.cutReads.read(ctx, sku)
 	if !ok {
-		return api.Availability{}, r.lateRead()
+		return api.Availability{}, r.readTimeoutError()
 	}
-	if err := r.complete(all); err != nil {
+	if err := r.requireAllShards(cut); err != nil {
 		return api.Availability{}, err
 	}
-	all.Waiting = nil // Only a strong read takes waiting requests into account.
-	a, err := r.availability(sku, 1, all, asOf)
+	cut.Waiting = nil // Only a strong read takes waiting requests into account.
+	a, err := r.computeAvailability(sku, 1, cut, asOf)
 	if err == nil {
-		err = r.assemble(ctx, bundles{}.with(all.Cut, &a), false)
+		err = r.fillBundleAvailability(ctx, bundleList{}.appendIfBundle(cut.Cut, &a), false)
 	}
 	return a, err
 }
 
 // Availabilities returns the availability of each listed SKU that exists, and the names of those that do not.
-func (r *stock) Availabilities(
+func (r *stockOps) Availabilities(
 	ctx context.Context, skus []allocator.SKU,
 ) (known []api.Availability, unknown []string, err error) {
-	ctx, end, err := r.during(ctx, aRead)
+	ctx, release, err := r.admitBlocking(ctx, priorityRead)
 	if err != nil {
 		return nil, nil, err
 	}
-	defer end()
+	defer release()
 	known, unknown = make([]api.Availability, 0, len(skus)), []string{}
-	var composed bundles // The entries point into known, whose capacity prevents a reallocation.
-	err = r.lookAt(ctx, skus, func(sku allocator.SKU, all shardrpc.Gathered, asOf time.Time) {
-		all.Waiting = nil // Only a strong read takes waiting requests into account.
-		a, err := r.availability(sku, 1, all, asOf)
+	var bundles bundleList // The entries point into known, whose capacity prevents a reallocation.
+	err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.Gathered, asOf time.Time) {
+		cut.Waiting = nil // Only a strong read takes waiting requests into account.
+		a, err := r.computeAvailability(sku, 1, cut, asOf)
 		if err != nil {
 			unknown = append(unknown, string(sku))
 			return
 		}
 		known = append(known, a)
-		composed = composed.with(all.Cut, &known[len(known)-1])
+		bundles = bundles.appendIfBundle(cut.Cut, &known[len(known)-1])
 	})
 	if err == nil {
-		err = r.assemble(ctx, composed, false)
+		err = r.fillBundleAvailability(ctx, bundles, false)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -87,34 +87,34 @@ func (r *stock) Availabilities(
 
 // AvailableUnits returns the available units of each listed SKU, even if its sale is paused or closed. The result
 // omits deleted SKUs.
-func (r *stock) AvailableOf(ctx context.Context, skus []allocator.SKU) (map[allocator.SKU]int64, error) {
-	ctx, end, err := r.during(ctx, anyOther)
+func (r *stockOps) AvailableOf(ctx context.Context, skus []allocator.SKU) (map[allocator.SKU]int64, error) {
+	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {
 		return nil, err
 	}
-	defer end()
-	available, composed := make(map[allocator.SKU]int64, len(skus)), bundles(nil)
-	err = r.lookAt(ctx, skus, func(sku allocator.SKU, all shardrpc.Gathered, _ time.Time) {
-		if all.Known() {
-			available[sku] = int64(availableOnce(all.Cut))
+	defer release()
+	available, bundles := make(map[allocator.SKU]int64, len(skus)), bundleList(nil)
+	err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.Gathered, _ time.Time) {
+		if cut.Known() {
+			available[sku] = int64(availableWithoutDuplicates(cut.Cut))
 		}
-		composed = composed.with(all.Cut, &api.Availability{SKU: string(sku), Status: api.SaleOn})
+		bundles = bundles.appendIfBundle(cut.Cut, &api.Availability{SKU: string(sku), Status: api.SaleOn})
 	})
 	if err == nil {
-		err = r.assemble(ctx, composed, false)
+		err = r.fillBundleAvailability(ctx, bundles, false)
 	}
-	for _, b := range composed {
-		available[allocator.SKU(b.of.SKU)] = b.units
+	for _, b := range bundles {
+		available[allocator.SKU(b.result.SKU)] = b.maxBundles
 	}
 	return available, err
 }
 
 // readTimeoutError returns the error for a read that timed out. The error names a shard with an outage, if there is
 // one.
-func (r *stock) lateRead() error {
-	for shard := range allocator.ShardID(r.selling()) {
-		if reason, since := r.dispatch.Directory().Trouble(shard); !since.IsZero() {
-			return unavailable(shard, reason, since)
+func (r *stockOps) readTimeoutError() error {
+	for shard := range allocator.ShardID(r.activeShards()) {
+		if reason, since := r.dispatcher.Directory().Trouble(shard); !since.IsZero() {
+			return shardUnavailable(shard, reason, since)
 		}
 	}
 	return &Unavailable{Reason: shardrpc.ReasonDeadline, Local: true}
@@ -122,23 +122,23 @@ func (r *stock) lateRead() error {
 
 // strongAvailability reads the availability of a SKU linearizably. The result includes each shard's figures as
 // evidence, unless the SKU is a bundle.
-func (r *stock) certified(ctx context.Context, sku allocator.SKU) (api.Availability, error) {
+func (r *stockOps) strongAvailability(ctx context.Context, sku allocator.SKU) (api.Availability, error) {
 	asOf := r.now()
-	all, err := r.exactCut(ctx, sku, true)
+	cut, err := r.readExactCut(ctx, sku, true)
 	if err != nil {
 		return api.Availability{}, err
 	}
-	a, err := r.availability(sku, 1, all, asOf)
-	if composed := (bundles{}).with(all.Cut, &a); err == nil && len(composed) > 0 {
-		return a, r.assemble(ctx, composed, true)
+	a, err := r.computeAvailability(sku, 1, cut, asOf)
+	if bundles := (bundleList{}).appendIfBundle(cut.Cut, &a); err == nil && len(bundles) > 0 {
+		return a, r.fillBundleAvailability(ctx, bundles, true)
 	}
-	for i := range all.Cut {
-		b := &all.Cut[i]
+	for i := range cut.Cut {
+		b := &cut.Cut[i]
 		shard := api.AvailabilityShard{
-			Shard: int(b.Shard), Applied: b.Applied, Available: int64(b.Available), Waiting: all.Waiting[i],
+			Shard: int(b.Shard), Applied: b.Applied, Available: int64(b.Available), Waiting: cut.Waiting[i],
 		}
 		for _, f := range b.Flows { // Add the units that the shard has sent and that have not arrived.
-			shard.InTransit += int64(all.UnderWay(b.Shard, f))
+			shard.InTransit += int64(cut.UnderWay(b.Shard, f))
 		}
 		a.Shards = append(a.Shards, shard)
 	}
@@ -147,21 +147,21 @@ func (r *stock) certified(ctx context.Context, sku allocator.SKU) (api.Availabil
 
 // availabilityFromLevels computes the availability of a SKU from the cached levels. It returns false if the levels
 // are missing or stale, or if the SKU is unknown or a bundle.
-func (r *stock) levelled(sku allocator.SKU) (a api.Availability, ok bool) {
+func (r *stockOps) availabilityFromLevels(sku allocator.SKU) (a api.Availability, ok bool) {
 	cut, asOf, ok := r.levels.Cut(sku)
 	if !ok || time.Since(asOf) > levels.MaxAge {
 		return a, false
 	}
-	a, err := r.availability(sku, 1, shardrpc.Gathered{Cut: cut}, r.now().Add(-time.Since(asOf)))
-	return a, err == nil && len(bundles{}.with(cut, &a)) == 0
+	a, err := r.computeAvailability(sku, 1, shardrpc.Gathered{Cut: cut}, r.now().Add(-time.Since(asOf)))
+	return a, err == nil && len(bundleList{}.appendIfBundle(cut, &a)) == 0
 }
 
 // computeAvailability sums up the shards' reports on a SKU. The result counts sets of the given number of units, as a
 // bundle needs them. It returns a *Rejection if the SKU does not exist.
-func (r *stock) availability(
-	sku allocator.SKU, units allocator.Quantity, all shardrpc.Gathered, asOf time.Time,
+func (r *stockOps) computeAvailability(
+	sku allocator.SKU, units allocator.Quantity, cut shardrpc.Gathered, asOf time.Time,
 ) (api.Availability, error) {
-	s, err := stockOf(sku, all, asOf)
+	s, err := stockOf(sku, cut, asOf)
 	if err != nil {
 		return api.Availability{}, err
 	}
@@ -169,7 +169,7 @@ func (r *stock) availability(
 	a := api.Availability{
 		SKU:       string(sku),
 		Status:    saleStatus(p, now),
-		SoldOut:   s.lacks(units),
+		SoldOut:   s.isSoldOutFor(units),
 		MayReturn: s.Units() < units && s.Units()+s.Reserved() >= units,
 		EndsAt:    api.Time(p.SaleEnds),
 		AsOf:      api.TimeOf(asOf),
@@ -188,8 +188,8 @@ func (r *stock) availability(
 	case a.SoldOut:
 		a.Status = api.SaleSoldOut
 	default:
-		a.Available = int64(availableOnce(s.Cut) / units)
-		a.InStock = min(a.Available, int64(max(0, s.Units()-countedTwice(s.Cut)-s.Anchor.Short)/units))
+		a.Available = int64(availableWithoutDuplicates(s.Cut) / units)
+		a.InStock = min(a.Available, int64(max(0, s.Units()-unitsCountedTwice(s.Cut)-s.Anchor.Short)/units))
 	}
 	return a, nil
 }

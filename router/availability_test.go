@@ -18,10 +18,10 @@ func TestSoldOutIsProven(t *testing.T) {
 	c := newFakeCluster(t, shards)
 	r := c.router(t)
 	ctx := t.Context()
-	put(t, r, "a", 3)
+	mustCreateSKU(t, r, "a", 3)
 	anchor := allocator.Anchor("a", shards)
 	other := (anchor + 1) % shards
-	look := func(what string, available int64, soldOut bool) api.Availability {
+	check := func(what string, available int64, soldOut bool) api.Availability {
 		t.Helper()
 		a, err := r.Availability(ctx, "a", true)
 		if err != nil || a.Available != available || a.SoldOut != soldOut || len(a.Shards) != shards {
@@ -33,13 +33,13 @@ func TestSoldOutIsProven(t *testing.T) {
 		}
 		return a
 	}
-	a := look("stocked", 3, false)
+	a := check("stocked", 3, false)
 	for i, s := range a.Shards {
 		if s.Shard != i || s.Applied != c.States[i].Bucket("a").Applied || (s.Available == 3) != (s.Shard == int(anchor)) {
 			t.Errorf("shard %d reports %+v, want its applied count, and 3 units only on the anchor shard", i, s)
 		}
 	}
-	reserve(t, r, one("a", 2, "k"))
+	mustReserve(t, r, singleRequest("a", 2, "k"))
 	c.Mu.Lock()
 	home := allocator.ShardID(0)
 	for i, s := range c.States {
@@ -51,19 +51,19 @@ func TestSoldOutIsProven(t *testing.T) {
 	out := allocator.TransferOut{SKU: "a", To: to, Quantity: 1}
 	c.Must(home, out.AppendTo(nil))
 	c.Mu.Unlock()
-	if a = look("in transit", 0, false); a.Shards[home].InTransit != 1 || a.Shards[to].InTransit != 0 {
+	if a = check("in transit", 0, false); a.Shards[home].InTransit != 1 || a.Shards[to].InTransit != 0 {
 		t.Errorf("the shards report %+v, want 1 unit in transit from shard %d", a.Shards, home)
 	}
 	c.Mu.Lock()
 	c.Deliver()
 	c.Mu.Unlock()
-	reserve(t, r, one("a", 1, "l"))
+	mustReserve(t, r, singleRequest("a", 1, "l"))
 	c.Waiting = map[allocator.ShardID]int{other: 2}
-	if a = look("requests are waiting", 0, false); a.Shards[other].Waiting != 2 || a.Shards[anchor].Waiting != 0 {
+	if a = check("requests are waiting", 0, false); a.Shards[other].Waiting != 2 || a.Shards[anchor].Waiting != 0 {
 		t.Errorf("the shards report %+v, want 2 waiting requests on shard %d", a.Shards, other)
 	}
 	c.Waiting = nil
-	look("sold out", 0, true)
+	check("sold out", 0, true)
 	if a, err := r.Availability(ctx, "a", false); err != nil || !a.SoldOut || a.Shards != nil {
 		t.Errorf("a stale read returned %+v, %v, want sold out without the shards' figures", a, err)
 	}
@@ -74,41 +74,41 @@ func TestSoldOutIsProven(t *testing.T) {
 func TestAvailabilityFromLevels(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	known := newFakeLevels(c)
-	r := c.router(t, known.use)
-	put(t, r, "a", 3)
-	ask := func(age time.Duration, asked bool) {
+	r := c.router(t, known.install)
+	mustCreateSKU(t, r, "a", 3)
+	check := func(age time.Duration, readsShards bool) {
 		t.Helper()
 		known.age = age
 		before := c.Reads
-		r := c.router(t, known.use) // Use a fresh router, so that no state carries over.
+		r := c.router(t, known.install) // Use a fresh router, so that no state carries over.
 		a, err := r.Availability(t.Context(), "a", false)
 		if err != nil || a.SKU != "a" || a.Available != 3 || a.SoldOut {
 			t.Errorf("Availability returned %+v, %v, want 3 units of SKU a", a, err)
 		}
-		if (c.Reads > before) != asked {
-			t.Errorf("with levels that are %v old, shards were read: %v, want %v", age, c.Reads > before, asked)
+		if (c.Reads > before) != readsShards {
+			t.Errorf("with levels that are %v old, shards were read: %v, want %v", age, c.Reads > before, readsShards)
 		}
-		if old := r.now().Sub(a.AsOf.Time()); !asked && (old < age || old > age+10*time.Second) {
+		if old := r.now().Sub(a.AsOf.Time()); !readsShards && (old < age || old > age+10*time.Second) {
 			t.Errorf("the result is %v old, want the age of the levels, %v", old, age)
 		}
 	}
-	ask(0, true) // The levels are not subscribed yet.
+	check(0, true) // The levels are not subscribed yet.
 	known.Want("a")
 	known.Want("nowhere")
-	ask(20*time.Millisecond, false)
-	ask(levels.MaxAge+time.Second, true)
-	if _, err := r.Availability(t.Context(), "nowhere", false); !refusedWith(err, allocator.CodeSKUNotFound) {
+	check(20*time.Millisecond, false)
+	check(levels.MaxAge+time.Second, true)
+	if _, err := r.Availability(t.Context(), "nowhere", false); !isRejectedWith(err, allocator.CodeSKUNotFound) {
 		t.Errorf("reading an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }
 
 // TestSaleWindowUsesLogTime checks that the sale window is compared with log time. The local clock is 27 years
 // behind in this test.
-func TestSalesOpenByLogTime(t *testing.T) {
+func TestSaleWindowUsesLogTime(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
-		put(t, r, "a", 3, func(p *api.PatchSKURequest) {
+		mustCreateSKU(t, r, "a", 3, func(p *api.PatchSKURequest) {
 			p.SaleStartsAt, p.SaleEndsAt = api.Time(c.Now)-60_000, api.Time(c.Now)+60_000
 		})
 		if a, err := r.Availability(t.Context(), "a", false); err != nil || a.Status != api.SaleOn {
@@ -125,16 +125,16 @@ func TestSaleStatus(t *testing.T) {
 	now := api.Time(c.Now)
 	clock := func(r *Router) { r.now = func() time.Time { return time.UnixMilli(int64(now)) } }
 	r := c.router(t, clock)
-	put(t, r, "open", 3, func(p *api.PatchSKURequest) { p.SaleStartsAt, p.SaleEndsAt = now, now+1 })
-	put(t, r, "later", 3, func(p *api.PatchSKURequest) { p.SaleStartsAt, p.SaleEndsAt = now+1, now+2 })
-	put(t, r, "over", 3, func(p *api.PatchSKURequest) { p.SaleEndsAt = now })
-	put(t, r, "paused", 3, func(p *api.PatchSKURequest) { p.SaleStartsAt = now + 1 })
-	put(t, r, "held", 3)
-	put(t, r, "sold", 3)
-	put(t, r, "none", 0)
-	put(t, r, "halted", 0)
-	reserve(t, r, one("held", 3, "h"))
-	if _, err := r.Confirm(t.Context(), reserve(t, r, one("sold", 3, "s")).Reservation.ID); err != nil {
+	mustCreateSKU(t, r, "open", 3, func(p *api.PatchSKURequest) { p.SaleStartsAt, p.SaleEndsAt = now, now+1 })
+	mustCreateSKU(t, r, "later", 3, func(p *api.PatchSKURequest) { p.SaleStartsAt, p.SaleEndsAt = now+1, now+2 })
+	mustCreateSKU(t, r, "over", 3, func(p *api.PatchSKURequest) { p.SaleEndsAt = now })
+	mustCreateSKU(t, r, "paused", 3, func(p *api.PatchSKURequest) { p.SaleStartsAt = now + 1 })
+	mustCreateSKU(t, r, "held", 3)
+	mustCreateSKU(t, r, "sold", 3)
+	mustCreateSKU(t, r, "none", 0)
+	mustCreateSKU(t, r, "halted", 0)
+	mustReserve(t, r, singleRequest("held", 3, "h"))
+	if _, err := r.Confirm(t.Context(), mustReserve(t, r, singleRequest("sold", 3, "s")).Reservation.ID); err != nil {
 		t.Fatal(err)
 	}
 	for _, sku := range []string{"paused", "halted"} {
@@ -155,7 +155,7 @@ func TestSaleStatus(t *testing.T) {
 	} {
 		want.SKU = sku
 		known.Want(allocator.SKU(sku))
-		for name, r := range map[string]*Router{"from shards": c.router(t, clock), "by levels": c.router(t, clock, known.use)} {
+		for name, r := range map[string]*Router{"from shards": c.router(t, clock), "by levels": c.router(t, clock, known.install)} {
 			got, err := r.Availability(t.Context(), sku, false)
 			got.AsOf = 0
 			if err != nil || !reflect.DeepEqual(got, want) {

@@ -11,46 +11,46 @@ import (
 
 // ReserveBatch creates independent reservations and returns their outcomes in the order of the requests. It blocks
 // until all requests have ended, including those that wait for units. If it returns an error, nothing was applied.
-func (r *reservations) ReserveBatch(ctx context.Context, reqs []api.ReserveBatchItem) ([]Outcome, error) {
-	var taken places
+func (r *reservationOps) ReserveBatch(ctx context.Context, reqs []api.ReserveBatchItem) ([]Outcome, error) {
+	var needed permits
 	for i := range reqs {
-		taken.add(time.Duration(reqs[i].WaitMS) * time.Millisecond)
-		taken.addLines(&reqs[i])
+		needed.addRequest(time.Duration(reqs[i].WaitMS) * time.Millisecond)
+		needed.addCartLines(&reqs[i])
 	}
-	return r.batch(ctx, aReservation, taken, func(i int) (*proposal, error) { return r.reserve(&reqs[i]) })
+	return r.runBatch(ctx, priorityReservation, needed, func(i int) (*proposal, error) { return r.reserveProposal(&reqs[i]) })
 }
 
 // ActBatch applies independent actions and returns their outcomes in the same order. Actions on the same
 // reservation may take effect in any order. If it returns an error, nothing was applied.
-func (r *reservations) Actions(ctx context.Context, actions []api.Action) ([]Outcome, error) {
-	taken := places{work: int64(len(actions))}
-	return r.batch(ctx, anyOther, taken, func(i int) (*proposal, error) { return r.action(&actions[i]) })
+func (r *reservationOps) Actions(ctx context.Context, actions []api.Action) ([]Outcome, error) {
+	needed := permits{inFlight: int64(len(actions))}
+	return r.runBatch(ctx, priorityHighest, needed, func(i int) (*proposal, error) { return r.actionProposal(&actions[i]) })
 }
 
 // runBatch admits a batch, sends its proposals concurrently and waits for all outcomes. The batch has one item for
 // each in-flight or waiting permit in needed.
-func (r *reservations) batch(
-	ctx context.Context, of rank, taken places, item func(int) (*proposal, error),
+func (r *reservationOps) runBatch(
+	ctx context.Context, prio priority, needed permits, item func(int) (*proposal, error),
 ) ([]Outcome, error) {
-	if err := r.enter(ctx, of, taken); err != nil {
+	if err := r.acquirePermits(ctx, prio, needed); err != nil {
 		return nil, err
 	}
-	defer r.leave(taken)
-	out, sent := make([]Outcome, taken.work+taken.waiting), []*proposal(nil)
-	var open sync.WaitGroup
+	defer r.releasePermits(needed)
+	out, sent := make([]Outcome, needed.inFlight+needed.waiting), []*proposal(nil)
+	var pending sync.WaitGroup
 	for i := range out {
 		p, err := item(i)
 		if err != nil {
 			out[i].Err = err
 			continue
 		}
-		open.Add(1)
+		pending.Add(1)
 		p.prepare(ctx, r.core, func(res allocator.Result, err error) {
 			out[i] = Outcome{res, err}
-			open.Done()
+			pending.Done()
 		})
 		sent = append(sent, p)
-		r.dispatch.Propose(&p.Proposal)
+		r.dispatcher.Propose(&p.Proposal)
 	}
 	unwatch := context.AfterFunc(ctx, func() {
 		for _, p := range sent {
@@ -58,6 +58,6 @@ func (r *reservations) batch(
 		}
 	})
 	defer unwatch()
-	open.Wait()
+	pending.Wait()
 	return out, nil
 }

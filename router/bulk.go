@@ -11,45 +11,45 @@ import (
 // These operations are the building blocks of bulk jobs (see package httpapi/bulk). They require format 6.
 
 // BulkJob returns the entries of a bulk job, starting at the given index.
-func (r *skus) BulkJob(ctx context.Context, id string, from int) (allocator.BulkJobPage, error) {
-	ctx, end, err := r.during(ctx, anyOther)
+func (r *skuOps) BulkJob(ctx context.Context, id string, from int) (allocator.BulkJobPage, error) {
+	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {
 		return allocator.BulkJobPage{}, err
 	}
-	defer end()
-	page, err := r.dispatch.BulkJob(ctx, shardrpc.BulkJobRequest{Job: r.hash.sum(domainBulkJob, id), From: from})
+	defer release()
+	page, err := r.dispatcher.BulkJob(ctx, shardrpc.BulkJobRequest{Job: r.hasher.sum(domainBulkJob, id), From: from})
 	return page, asUnavailable(err)
 }
 
 // AppendBulkEntry appends an entry to a bulk job and returns the entry's time. It is rejected with
 // CodePreconditionFailed if the job does not have exactly index entries, and with CodeKeyExpired if the job is no
 // longer stored.
-func (r *skus) AppendBulkEntry(ctx context.Context, id string, index int, entry []byte) (api.Time, error) {
-	command := &allocator.AppendBulkEntry{Job: r.hash.sum(domainBulkJob, id), Index: uint32(index), Entry: entry}
+func (r *skuOps) AppendBulkEntry(ctx context.Context, id string, index int, entry []byte) (api.Time, error) {
+	command := &allocator.AppendBulkEntry{Job: r.hasher.sum(domainBulkJob, id), Index: uint32(index), Entry: entry}
 	result, err := r.propose(ctx, allocator.BulkJobShard, command)
 	return api.Time(result.At), err
 }
 
 // SetPausedByJob is SetPaused for a bulk job. It is rejected with CodePreconditionFailed unless the SKU still has the
 // version that its anchor has reported.
-func (r *skus) SetPausedByJob(ctx context.Context, anchor *allocator.BucketReport, paused bool, job string) (Changed, error) {
+func (r *skuOps) SetPausedByJob(ctx context.Context, anchor *allocator.BucketReport, paused bool, job string) (Changed, error) {
 	return r.setPaused(ctx, &allocator.SetPaused{
-		SKU: anchor.SKU, Paused: paused, IfMatch: anchor.Policy.PublicVersion(), Job: r.jobMark(job),
+		SKU: anchor.SKU, Paused: paused, IfMatch: anchor.Policy.PublicVersion(), Job: r.jobFingerprint(job),
 	})
 }
 
 // PausedByJob reports whether the last pause or resume of a SKU came from the given bulk job.
-func (r *skus) PausedByJob(anchor *allocator.BucketReport, job string) bool {
-	return anchor.LastPause.Job == r.jobMark(job)
+func (r *skuOps) PausedByJob(anchor *allocator.BucketReport, job string) bool {
+	return anchor.LastPause.Job == r.jobFingerprint(job)
 }
 
 // jobFingerprint returns the value of SetPaused.Job for a bulk job.
-func (r *skus) jobMark(job string) uint64 {
-	return uint64(r.hash.fingerprint(newBody(domainBulkJob).text(job)))
+func (r *skuOps) jobFingerprint(job string) uint64 {
+	return uint64(r.hasher.fingerprint(newBody(domainBulkJob).text(job)))
 }
 
 // keyDomains are the domains of the idempotency keys that SealKey supports.
-var keyDomains = map[allocator.Kind]domain{
+var keyDomains = map[allocator.Kind]hashDomain{
 	allocator.KindRestock: domainRestock,
 	allocator.KindAdjust:  domainAdjust,
 	allocator.KindPutSKU:  domainPut,
@@ -58,30 +58,30 @@ var keyDomains = map[allocator.Kind]domain{
 // SealKey settles the outcome of a Restock, an Adjust or a PutSKU that was first sent at the given
 // time. It returns the time at which the request was applied. If it returns zero, the request was not applied and
 // never will be. It is rejected with CodeKeyExpired if the outcome is no longer known.
-func (r *skus) SealKey(ctx context.Context, sku, key string, kind allocator.Kind, since api.Time) (api.Time, error) {
+func (r *skuOps) SealKey(ctx context.Context, sku, key string, kind allocator.Kind, since api.Time) (api.Time, error) {
 	command := &allocator.SealKey{
-		Key:   r.hash.key(keyDomains[kind], sku, key),
+		Key:   r.hasher.commandKey(keyDomains[kind], sku, key),
 		SKU:   allocator.SKU(sku),
 		Since: allocator.Millis(since),
 	}
-	result, err := r.propose(ctx, allocator.Anchor(command.SKU, r.inUse), command)
+	result, err := r.propose(ctx, allocator.Anchor(command.SKU, r.anchorShards), command)
 	return api.Time(result.Through), err
 }
 
 // UndoMovement is Adjust for a request that reverts the stock movement at req.HappenedAt. since is the time of the
 // first attempt. It is also rejected with CodePreconditionFailed if the SKU was counted or created after the movement,
 // and with CodeKeyExpired if the key of the first attempt may have been purged.
-func (r *skus) UndoMovement(ctx context.Context, sku, key string, req *api.AdjustRequest, since api.Time) (Changed, error) {
-	command := r.adjust(sku, key, req)
+func (r *skuOps) UndoMovement(ctx context.Context, sku, key string, req *api.AdjustRequest, since api.Time) (Changed, error) {
+	command := r.adjustCommand(sku, key, req)
 	command.UndoSince = allocator.Millis(since)
-	result, err := r.change(ctx, sku, command)
+	result, err := r.proposeAtAnchor(ctx, sku, command)
 	if err == nil && req.Delta > 0 {
-		outdateRefusals(ctx)
+		waitForLevelsToExpire(ctx)
 	}
 	return result, err
 }
 
 // AwaitPolicy waits until all shards use the policy that a SKU's anchor has reported, and names those that do not yet.
-func (r *skus) AwaitPolicy(ctx context.Context, anchor *allocator.BucketReport) api.Effect {
-	return r.takeEffect(ctx, anchor.SKU, anchor.Policy.Version)
+func (r *skuOps) AwaitPolicy(ctx context.Context, anchor *allocator.BucketReport) api.Effect {
+	return r.awaitPolicyVersion(ctx, anchor.SKU, anchor.Policy.Version)
 }

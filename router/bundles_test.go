@@ -23,10 +23,10 @@ func putBundle(t *testing.T, r *Router, sku string, components ...api.Component)
 // TestBundles reserves bundles on several shards, and checks the reserved lines and the remaining availability.
 func TestBundles(t *testing.T) {
 	c := newFakeCluster(t, 4)
-	r := c.newest(t)
-	put(t, r, "lamp", 11)
-	put(t, r, "bulb", 13, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 3 })
-	put(t, r, "mug", 9)
+	r := c.routerWithNewestFormat(t)
+	mustCreateSKU(t, r, "lamp", 11)
+	mustCreateSKU(t, r, "bulb", 13, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 3 })
+	mustCreateSKU(t, r, "mug", 9)
 	putBundle(t, r, "bundle", api.Component{SKU: "lamp", Quantity: 1}, api.Component{SKU: "bulb", Quantity: 2})
 	putBundle(t, r, "big", api.Component{SKU: "lamp", Quantity: 5})
 	for _, step := range []struct {
@@ -34,20 +34,20 @@ func TestBundles(t *testing.T) {
 		want string
 		left int64
 	}{
-		{one("bundle", 1, "1"), "[{bulb 2} {lamp 1}]", 5},
-		{one("bundle", 1, "1"), "again [{bulb 2} {lamp 1}]", 5},
-		{cart("2", api.Line{SKU: "bundle", Quantity: 1}, api.Line{SKU: "mug", Quantity: 1}, api.Line{SKU: "bulb", Quantity: 1}), "[{bulb 3} {lamp 1} {mug 1}]", 4},
-		{one("bundle", 5, "3"), "insufficient-stock bulb", 4},
-		{by("ann", one("bundle", 2, "4")), "buyer-limit-exceeded bulb", 4},
-		{cart("4", api.Line{SKU: "bundle", Quantity: 1}, anyOf(1, "bundle", "big")), "[{bulb 4} {lamp 2}]", 2},
-		{cart("5", anyOf(2, "big", "bundle")), "[{bulb 4} {lamp 2}]", 0},
-		{cart("5", anyOf(2, "big", "bundle")), "again [{bulb 4} {lamp 2}]", 0},
-		{cart("6", anyOf(2, "big", "bundle")), "insufficient-stock big", 0},
+		{singleRequest("bundle", 1, "1"), "[{bulb 2} {lamp 1}]", 5},
+		{singleRequest("bundle", 1, "1"), "again [{bulb 2} {lamp 1}]", 5},
+		{cartRequest("2", api.Line{SKU: "bundle", Quantity: 1}, api.Line{SKU: "mug", Quantity: 1}, api.Line{SKU: "bulb", Quantity: 1}), "[{bulb 3} {lamp 1} {mug 1}]", 4},
+		{singleRequest("bundle", 5, "3"), "insufficient-stock bulb", 4},
+		{withBuyer("ann", singleRequest("bundle", 2, "4")), "buyer-limit-exceeded bulb", 4},
+		{cartRequest("4", api.Line{SKU: "bundle", Quantity: 1}, anyOf(1, "bundle", "big")), "[{bulb 4} {lamp 2}]", 2},
+		{cartRequest("5", anyOf(2, "big", "bundle")), "[{bulb 4} {lamp 2}]", 0},
+		{cartRequest("5", anyOf(2, "big", "bundle")), "again [{bulb 4} {lamp 2}]", 0},
+		{cartRequest("6", anyOf(2, "big", "bundle")), "insufficient-stock big", 0},
 	} {
 		got, err := r.Reserve(t.Context(), step.req)
 		text := fmt.Sprint(got.Reservation.Lines)
-		if no, ok := errors.AsType[*Refusal](err); ok {
-			text = fmt.Sprint(no.Code, " ", no.SKU)
+		if rejection, ok := errors.AsType[*Refusal](err); ok {
+			text = fmt.Sprint(rejection.Code, " ", rejection.SKU)
 		} else if got.Replayed {
 			text = "again " + text
 		}
@@ -69,12 +69,12 @@ func TestBundles(t *testing.T) {
 
 // TestChangeToBundle changes a reservation to contain bundles. A retry of a rejected change must be rejected again,
 // even after a restock.
-func TestBundleInAChange(t *testing.T) {
+func TestChangeToBundle(t *testing.T) {
 	c := newFakeCluster(t, 4)
-	r := c.newest(t)
-	put(t, r, "lamp", 3)
+	r := c.routerWithNewestFormat(t)
+	mustCreateSKU(t, r, "lamp", 3)
 	putBundle(t, r, "bundle", api.Component{SKU: "lamp", Quantity: 2})
-	id := reserve(t, r, one("lamp", 1, "k")).Reservation.ID
+	id := mustReserve(t, r, singleRequest("lamp", 1, "k")).Reservation.ID
 	for _, step := range []struct {
 		key   string
 		units int64
@@ -99,9 +99,9 @@ func TestBundleInAChange(t *testing.T) {
 
 // TestBundleRules checks that a bundle has no stock, that its components must be existing ordinary SKUs, and that
 // its own policy applies.
-func TestBundlesAreWhatTheyAre(t *testing.T) {
-	r := newFakeCluster(t, 4).newest(t)
-	put(t, r, "lamp", 3)
+func TestBundleRules(t *testing.T) {
+	r := newFakeCluster(t, 4).routerWithNewestFormat(t)
+	mustCreateSKU(t, r, "lamp", 3)
 	putBundle(t, r, "bundle", api.Component{SKU: "lamp", Quantity: 2})
 	for _, sku := range []string{"bundle", "nothing"} {
 		req := PutSKURequest{SKU: "other"}
@@ -110,27 +110,27 @@ func TestBundlesAreWhatTheyAre(t *testing.T) {
 			t.Errorf("a bundle with the component %s returned %v, want an *Invalid", sku, err)
 		}
 	}
-	if _, err := r.Restock(t.Context(), "bundle", "", &api.RestockRequest{Quantity: 1}); !refusedWith(err, allocator.CodeSKUComposed) {
+	if _, err := r.Restock(t.Context(), "bundle", "", &api.RestockRequest{Quantity: 1}); !isRejectedWith(err, allocator.CodeSKUComposed) {
 		t.Errorf("restocking a bundle returned %v, want CodeSKUComposed", err)
 	}
 	got, err := r.PatchSKU(t.Context(), "bundle", 0, func(p *api.PatchSKURequest) error { p.MaxPerReservation = 1; return nil })
 	if err != nil || got.Version != 2 {
 		t.Errorf("patching the bundle returned %+v, %v, want version 2", got, err)
 	}
-	if _, err := r.Reserve(t.Context(), one("bundle", 2, "k")); !refusedWith(err, allocator.CodeQuantityLimitExceeded) {
+	if _, err := r.Reserve(t.Context(), singleRequest("bundle", 2, "k")); !isRejectedWith(err, allocator.CodeQuantityLimitExceeded) {
 		t.Errorf("exceeding the bundle's max_per_reservation returned %v, want CodeQuantityLimitExceeded", err)
 	}
 }
 
 // TestPurchaseTokenCoversFirstCandidate checks that a purchase token is valid only for the first SKU of a line and
 // for that SKU's components.
-func TestTokenForAChoice(t *testing.T) {
+func TestPurchaseTokenCoversFirstCandidate(t *testing.T) {
 	c := newFakeCluster(t, 4)
-	r := c.newest(t)
+	r := c.routerWithNewestFormat(t)
 	r.now = func() time.Time { return time.UnixMilli(int64(c.Now)) }
-	put(t, r, "plain", 1)
-	put(t, r, "rare", 9, func(p *api.PatchSKURequest) { p.RequireToken = true })
-	put(t, r, "box", 9)
+	mustCreateSKU(t, r, "plain", 1)
+	mustCreateSKU(t, r, "rare", 9, func(p *api.PatchSKURequest) { p.RequireToken = true })
+	mustCreateSKU(t, r, "box", 9)
 	putBundle(t, r, "bundle", api.Component{SKU: "rare", Quantity: 2}, api.Component{SKU: "box", Quantity: 1})
 	token := func(sku string) string {
 		got, err := r.PurchaseToken(t.Context(), sku, "")
@@ -143,12 +143,12 @@ func TestTokenForAChoice(t *testing.T) {
 		req api.ReserveBatchItem
 		ok  bool
 	}{
-		{one("bundle", 1, token("bundle")), true},
-		{one("bundle", 1, "k"), false},
-		{cart(token("rare"), anyOf(2, "rare", "plain")), true},
-		{cart(token("plain"), anyOf(2, "plain", "rare")), false},
+		{singleRequest("bundle", 1, token("bundle")), true},
+		{singleRequest("bundle", 1, "k"), false},
+		{cartRequest(token("rare"), anyOf(2, "rare", "plain")), true},
+		{cartRequest(token("plain"), anyOf(2, "plain", "rare")), false},
 	} {
-		if _, err := r.Reserve(t.Context(), step.req); step.ok && err != nil || !step.ok && !refusedWith(err, allocator.CodeTokenRequired) {
+		if _, err := r.Reserve(t.Context(), step.req); step.ok && err != nil || !step.ok && !isRejectedWith(err, allocator.CodeTokenRequired) {
 			t.Errorf("step %d returned %v, want success = %v, or else CodeTokenRequired", i, err, step.ok)
 		}
 	}

@@ -40,9 +40,9 @@ func TestCluster(t *testing.T) {
 
 // TestNodesIsCached checks that one read of the nodes serves all requests for a second, and completes even if the
 // first request is canceled.
-func TestNodesIsShared(t *testing.T) { simtime.Test(t, nodesIsShared) }
+func TestNodesIsCached(t *testing.T) { simtime.Test(t, testNodesIsCached) }
 
-func nodesIsShared(t *testing.T) {
+func testNodesIsCached(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
 	alive := func(ctx context.Context) (n int) {
@@ -66,15 +66,15 @@ func nodesIsShared(t *testing.T) {
 	if n := alive(t.Context()); n != 3 {
 		t.Errorf("a request within the cache TTL sees %d live nodes, want 3", n)
 	}
-	<-time.After(nodesFreshFor)
+	<-time.After(nodesCacheTTL)
 	if n := alive(t.Context()); n != 2 {
 		t.Errorf("a request after the cache TTL sees %d live nodes, want 2", n)
 	}
 }
 
 // TestMergeShardReports checks the status that results from the nodes' reports on one shard.
-func TestMergeOfStatuses(t *testing.T) {
-	say := func(id string, s shardrpc.ShardStatus) shardrpc.MemberStatus {
+func TestMergeShardReports(t *testing.T) {
+	report := func(id string, s shardrpc.ShardStatus) shardrpc.MemberStatus {
 		s.Voters = []shardrpc.NodeID{"c", "a", "b"}
 		return shardrpc.MemberStatus{
 			Node: shardrpc.NodeID(id), Status: shardrpc.Status{Node: shardrpc.NodeID(id), Shards: []shardrpc.ShardStatus{s}},
@@ -89,38 +89,38 @@ func TestMergeOfStatuses(t *testing.T) {
 	}{
 		"healthy": {
 			[]shardrpc.MemberStatus{
-				say("a", shardrpc.ShardStatus{Leader: "b", Term: 3, CommitIndex: 9, AppliedIndex: 7}),
-				say("b", shardrpc.ShardStatus{Leader: "b", Term: 3, CommitIndex: 10, AppliedIndex: 10, Ready: true}),
-				say("c", shardrpc.ShardStatus{Leader: "b", Term: 3, CommitIndex: 10, AppliedIndex: 9}),
+				report("a", shardrpc.ShardStatus{Leader: "b", Term: 3, CommitIndex: 9, AppliedIndex: 7}),
+				report("b", shardrpc.ShardStatus{Leader: "b", Term: 3, CommitIndex: 10, AppliedIndex: 10, Ready: true}),
+				report("c", shardrpc.ShardStatus{Leader: "b", Term: 3, CommitIndex: 10, AppliedIndex: 9}),
 			},
 			"leader b term 3 commit 10 applied 10 lag 3",
 		},
 		"an old leader has not noticed": {
 			[]shardrpc.MemberStatus{
-				say("a", shardrpc.ShardStatus{Leader: "a", Term: 3, CommitIndex: 9, AppliedIndex: 9, Ready: true}),
-				say("b", shardrpc.ShardStatus{Leader: "b", Term: 4, CommitIndex: 12, AppliedIndex: 12, Ready: true}),
-				say("c", shardrpc.ShardStatus{Leader: "b", Term: 4, CommitIndex: 12, AppliedIndex: 12}),
+				report("a", shardrpc.ShardStatus{Leader: "a", Term: 3, CommitIndex: 9, AppliedIndex: 9, Ready: true}),
+				report("b", shardrpc.ShardStatus{Leader: "b", Term: 4, CommitIndex: 12, AppliedIndex: 12, Ready: true}),
+				report("c", shardrpc.ShardStatus{Leader: "b", Term: 4, CommitIndex: 12, AppliedIndex: 12}),
 			},
 			"leader b term 4 commit 12 applied 12 lag 3",
 		},
 		"one is cut off in a high term": {
 			[]shardrpc.MemberStatus{
-				say("a", shardrpc.ShardStatus{Term: 90, CommitIndex: 5, AppliedIndex: 5}),
-				say("b", shardrpc.ShardStatus{Leader: "b", Term: 4, CommitIndex: 6, AppliedIndex: 6, Ready: true}),
+				report("a", shardrpc.ShardStatus{Term: 90, CommitIndex: 5, AppliedIndex: 5}),
+				report("b", shardrpc.ShardStatus{Leader: "b", Term: 4, CommitIndex: 6, AppliedIndex: 6, Ready: true}),
 				dead("c"),
 			},
 			"leader b term 4 commit 6 applied 6 lag 1",
 		},
 		"the leader has just died": {
 			[]shardrpc.MemberStatus{
-				say("a", shardrpc.ShardStatus{Leader: "b", Term: 4, CommitIndex: 6, AppliedIndex: 6}),
+				report("a", shardrpc.ShardStatus{Leader: "b", Term: 4, CommitIndex: 6, AppliedIndex: 6}),
 				dead("b"),
-				say("c", shardrpc.ShardStatus{Leader: "b", Term: 4, CommitIndex: 7, AppliedIndex: 7}),
+				report("c", shardrpc.ShardStatus{Leader: "b", Term: 4, CommitIndex: 7, AppliedIndex: 7}),
 			},
 			"leader  term 4 commit 7 applied 7 lag 1",
 		},
 		"no majority": {
-			[]shardrpc.MemberStatus{say("a", shardrpc.ShardStatus{Term: 5}), dead("b"), dead("c")},
+			[]shardrpc.MemberStatus{report("a", shardrpc.ShardStatus{Term: 5}), dead("b"), dead("c")},
 			"leader  term 5 commit 0 applied 0 lag 0",
 		},
 		"no node responds": {
@@ -128,7 +128,7 @@ func TestMergeOfStatuses(t *testing.T) {
 			"leader  term 0 commit 0 applied 0 lag 0",
 		},
 	} {
-		s := mergeShard(0, c.said)
+		s := mergeShardReports(0, c.said)
 		got := fmt.Sprintf("leader %s term %d commit %d applied %d lag %d", leaderOf(&s), s.Term, s.CommitIndex, s.AppliedIndex, s.Lag)
 		if got != c.want {
 			t.Errorf("%s:\ngot  %s\nwant %s", name, got, c.want)
@@ -138,27 +138,27 @@ func TestMergeOfStatuses(t *testing.T) {
 
 // TestOutageStartTime checks that a failed leader counts as down, and its shard as leaderless, from the time at
 // which the first other node noticed.
-func TestSince(t *testing.T) {
+func TestOutageStartTime(t *testing.T) {
 	at := time.UnixMilli(1_000_000)
-	says := func(id shardrpc.NodeID, lost time.Duration) shardrpc.MemberStatus {
+	report := func(id shardrpc.NodeID, lost time.Duration) shardrpc.MemberStatus {
 		return shardrpc.MemberStatus{Node: id, Status: shardrpc.Status{
 			Lost: map[shardrpc.NodeID]time.Time{"b": at.Add(lost)}, Shards: []shardrpc.ShardStatus{{Leader: "b", LeaderSince: at.Add(-time.Hour)}},
 		}}
 	}
-	all := []shardrpc.MemberStatus{says("a", time.Second), {Node: "b", Err: errors.New("down"), Status: shardrpc.Status{WallClock: at.Add(-time.Minute)}}, says("c", 0)}
-	if since, s := lostSince(all, "b"), mergeShard(0, all); !since.Equal(at) || s.LeaderSince != api.TimeOf(at) {
+	all := []shardrpc.MemberStatus{report("a", time.Second), {Node: "b", Err: errors.New("down"), Status: shardrpc.Status{WallClock: at.Add(-time.Minute)}}, report("c", 0)}
+	if since, s := unreachableSince(all, "b"), mergeShardReports(0, all); !since.Equal(at) || s.LeaderSince != api.TimeOf(at) {
 		t.Errorf("the node is down since %v and the shard leaderless since %v, want %v for both", since, s.LeaderSince, at)
 	}
 }
 
 // TestShardReplicas checks that a shard's status lists the replicas of the live nodes, sorted by node.
-func TestReplicasOfAShard(t *testing.T) {
-	say := func(id string, s shardrpc.ShardStatus) shardrpc.MemberStatus {
+func TestShardReplicas(t *testing.T) {
+	report := func(id string, s shardrpc.ShardStatus) shardrpc.MemberStatus {
 		return shardrpc.MemberStatus{Node: shardrpc.NodeID(id), Status: shardrpc.Status{Shards: []shardrpc.ShardStatus{s}}}
 	}
-	v := mergeShard(0, []shardrpc.MemberStatus{
-		say("c", shardrpc.ShardStatus{Leader: "c", Term: 3, AppliedIndex: 9, Commands: 7, StateHash: 70}),
-		say("a", shardrpc.ShardStatus{Leader: "c", Term: 3, AppliedIndex: 8, Commands: 6, StateHash: 60}),
+	v := mergeShardReports(0, []shardrpc.MemberStatus{
+		report("c", shardrpc.ShardStatus{Leader: "c", Term: 3, AppliedIndex: 9, Commands: 7, StateHash: 70}),
+		report("a", shardrpc.ShardStatus{Leader: "c", Term: 3, AppliedIndex: 8, Commands: 6, StateHash: 60}),
 		{Node: "b", Err: errors.New("down")},
 	})
 	want := []api.Replica{{Node: "a", AppliedIndex: 8, Applied: 6, Hash: "000000000000003c"}, {Node: "c", AppliedIndex: 9, Applied: 7, Hash: "0000000000000046"}}
@@ -167,26 +167,26 @@ func TestReplicasOfAShard(t *testing.T) {
 	}
 }
 
-func TestInternalCodesDoNotLeave(t *testing.T) {
+func TestInternalCodesAreHidden(t *testing.T) {
 	for _, code := range allocator.Codes() {
 		result := allocator.Result{Code: code}.AppendTo(nil)
-		_, err := decided(shardrpc.Response{Outcome: shardrpc.Applied, Result: result})
-		var refusal *Refusal
+		_, err := decodeResponse(shardrpc.Response{Outcome: shardrpc.Applied, Result: result})
+		var rejection *Refusal
 		switch code {
 		case allocator.CodeOK:
 			if err != nil {
 				t.Errorf("code %v returned %v, want nil", code, err)
 			}
 		case allocator.CodeMoved, allocator.CodeTransferGap, allocator.CodeOutboxFull:
-			if err == nil || errors.As(err, &refusal) {
+			if err == nil || errors.As(err, &rejection) {
 				t.Errorf("code %v returned %v, want an error that is not a rejection", code, err)
 			}
 		case allocator.CodeSKUUnknown:
-			if !refusedWith(err, allocator.CodeSKUNotFound) {
+			if !isRejectedWith(err, allocator.CodeSKUNotFound) {
 				t.Errorf("code %v returned %v, want CodeSKUNotFound", code, err)
 			}
 		default:
-			if !refusedWith(err, code) {
+			if !isRejectedWith(err, code) {
 				t.Errorf("code %v returned %v, want a rejection with that code", code, err)
 			}
 		}

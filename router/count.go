@@ -14,7 +14,7 @@ import (
 
 // maxParallelCounts limits how many inventory counts of a batch are proposed concurrently. It is high enough for
 // counts to share log entries, and low enough to leave capacity for sales.
-const countParallel = 256
+const maxParallelCounts = 256
 
 // CountItem is an inventory count to record.
 type CountItem struct {
@@ -38,17 +38,17 @@ type Counted struct {
 //
 // An item can fail with ShippingUnknown, or be rejected with CodeKeyReused, CodeKeyExpired, CodeSKUNotFound,
 // CodeQuantityLimitExceeded, CodeBookedTooHigh or CodeCountTooOld.
-func (r *skus) Counts(ctx context.Context, items []CountItem) ([]Counted, error) {
-	if err := r.upgraded(); err != nil {
+func (r *skuOps) Counts(ctx context.Context, items []CountItem) ([]Counted, error) {
+	if err := r.requireFormat4(); err != nil {
 		return nil, err
 	}
-	unknown, err := r.shippingUnknown(ctx, items)
+	unknown, err := r.findUnknownShipping(ctx, items)
 	if err != nil {
 		return nil, err
 	}
 	all := make([]Counted, len(items))
-	_ = InParallel(countParallel, len(items), func(i int) error {
-		all[i] = r.count(ctx, &items[i], unknown[i])
+	_ = InParallel(maxParallelCounts, len(items), func(i int) error {
+		all[i] = r.proposeCount(ctx, &items[i], unknown[i])
 		return nil
 	})
 	return all, nil
@@ -56,50 +56,50 @@ func (r *skus) Counts(ctx context.Context, items []CountItem) ([]Counted, error)
 
 // PreviewCounts returns the on-hand level that each SKU would have after its count. Each item must have the time of
 // the count.
-func (r *skus) AfterCounts(ctx context.Context, items []*api.CountItem) ([]int64, error) {
+func (r *skuOps) AfterCounts(ctx context.Context, items []*api.CountItem) ([]int64, error) {
 	after := make([]int64, len(items))
 	skuAt := func(i int) allocator.SKU { return allocator.SKU(items[i].SKU) }
-	query := func(ctx context.Context, ask shardrpc.ExistRequest, part []int) error {
-		for _, i := range part {
-			ask.Counts = append(ask.Counts, allocator.Counted{
+	query := func(ctx context.Context, request shardrpc.ExistRequest, indexes []int) error {
+		for _, i := range indexes {
+			request.Counts = append(request.Counts, allocator.Counted{
 				Units: allocator.Quantity(items[i].Counted), At: allocator.Millis(items[i].CountedAt),
 			})
 		}
-		a, err := r.dispatch.Ask(ctx, ask)
-		for n := 0; n < len(part) && err == nil; n++ {
-			after[part[n]] = int64(a.OnHand[n])
+		a, err := r.dispatcher.Ask(ctx, request)
+		for n := 0; n < len(indexes) && err == nil; n++ {
+			after[indexes[n]] = int64(a.OnHand[n])
 		}
 		return err
 	}
-	return after, r.atAnchors(ctx, len(items), skuAt, query)
+	return after, r.queryAnchors(ctx, len(items), skuAt, query)
 }
 
 // queryAnchors groups n SKUs by anchor shard and calls query for each group, in chunks that fit one request. query
 // gets a request that lists the SKUs, and their indexes. It requires format 5.
-func (r *skus) atAnchors(
-	ctx context.Context, n int, sku func(int) allocator.SKU,
-	ask func(context.Context, shardrpc.ExistRequest, []int) error,
+func (r *skuOps) queryAnchors(
+	ctx context.Context, n int, skuAt func(int) allocator.SKU,
+	query func(context.Context, shardrpc.ExistRequest, []int) error,
 ) error {
-	if err := r.knows(format.Facts); err != nil {
+	if err := r.requireFormat(format.Facts); err != nil {
 		return err
 	}
-	ctx, end, err := r.during(ctx, anyOther)
+	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {
 		return err
 	}
-	defer end()
-	of := make(map[allocator.ShardID][]int)
+	defer release()
+	indexesByAnchor := make(map[allocator.ShardID][]int)
 	for i := range n {
-		anchor := allocator.Anchor(sku(i), r.inUse)
-		of[anchor] = append(of[anchor], i)
+		anchor := allocator.Anchor(skuAt(i), r.anchorShards)
+		indexesByAnchor[anchor] = append(indexesByAnchor[anchor], i)
 	}
-	for anchor, all := range of {
-		for part := range slices.Chunk(all, shardrpc.MaxSKUsPerRequest) {
+	for anchor, all := range indexesByAnchor {
+		for indexes := range slices.Chunk(all, shardrpc.MaxSKUsPerRequest) {
 			request := shardrpc.ExistRequest{Shard: anchor}
-			for _, i := range part {
-				request.SKUs = append(request.SKUs, sku(i))
+			for _, i := range indexes {
+				request.SKUs = append(request.SKUs, skuAt(i))
 			}
-			if err := ask(ctx, request, part); err != nil {
+			if err := query(ctx, request, indexes); err != nil {
 				return asUnavailable(err)
 			}
 		}
@@ -107,56 +107,56 @@ func (r *skus) atAnchors(
 	return nil
 }
 
-// proposeCount proposes one inventory count to the SKU's anchor shard. If shippingUnknown is set, the shard only
+// proposeCount proposes one inventory count to the SKU's anchor shard. If findUnknownShipping is set, the shard only
 // replays an earlier count with the same key, and a first attempt fails with ShippingUnknown.
-func (r *skus) count(ctx context.Context, it *CountItem, unknown bool) Counted {
-	if err := r.dated("/counted_at", it.CountedAt); err != nil {
-		return Counted{CountedSKU: api.CountedSKU{SKU: it.SKU}, Err: err}
+func (r *skuOps) proposeCount(ctx context.Context, item *CountItem, shippingUnknown bool) Counted {
+	if err := r.checkEventTime("/counted_at", item.CountedAt); err != nil {
+		return Counted{CountedSKU: api.CountedSKU{SKU: item.SKU}, Err: err}
 	}
-	body := newBody(domainCount).text(it.SKU).number(it.Counted).number(it.Booked).text(it.Reason)
-	if it.CountedAt != 0 {
-		body = body.number(int64(cmp.Or(it.WrittenAt, it.CountedAt)))
+	body := newBody(domainCount).text(item.SKU).number(item.Counted).number(item.Booked).text(item.Reason)
+	if item.CountedAt != 0 {
+		body = body.number(int64(cmp.Or(item.WrittenAt, item.CountedAt)))
 	}
 	cmd := &allocator.Count{
-		Key:     r.hash.key(domainCount, it.SKU, it.IdempotencyKey),
-		KeyTime: keyTime(it.IdempotencyKey),
-		Body:    r.hash.fingerprint(body),
-		SKU:     allocator.SKU(it.SKU),
-		Counted: allocator.Quantity(it.Counted),
-		Booked:  allocator.Quantity(it.Booked),
-		Reason:  it.Reason,
-		At:      allocator.Millis(it.CountedAt),
-		Repeat:  unknown,
+		Key:     r.hasher.commandKey(domainCount, item.SKU, item.IdempotencyKey),
+		KeyTime: keyTime(item.IdempotencyKey),
+		Body:    r.hasher.fingerprint(body),
+		SKU:     allocator.SKU(item.SKU),
+		Counted: allocator.Quantity(item.Counted),
+		Booked:  allocator.Quantity(item.Booked),
+		Reason:  item.Reason,
+		At:      allocator.Millis(item.CountedAt),
+		Repeat:  shippingUnknown,
 	}
-	res, err := r.propose(ctx, allocator.Anchor(cmd.SKU, r.inUse), cmd)
-	now := api.CountedSKU{
-		SKU:     it.SKU,
+	res, err := r.propose(ctx, allocator.Anchor(cmd.SKU, r.anchorShards), cmd)
+	counted := api.CountedSKU{
+		SKU:     item.SKU,
 		Version: res.PublicVersion(),
 		OnHand:  int64(res.Stock.OnHand),
 		Booked:  int64(res.Stock.Booked),
 		Short:   int64(res.Stock.Short),
 	}
-	if refusal, ok := errors.AsType[*Refusal](err); ok && refusal.Code == allocator.CodePreconditionFailed {
-		err = ShippingUnknown(it.SKU)
+	if rejection, ok := errors.AsType[*Refusal](err); ok && rejection.Code == allocator.CodePreconditionFailed {
+		err = ShippingUnknown(item.SKU)
 	}
-	return Counted{CountedSKU: now, Replayed: res.Replayed, Err: err, policyVersion: res.Version}
+	return Counted{CountedSKU: counted, Replayed: res.Replayed, Err: err, policyVersion: res.Version}
 }
 
 // findUnknownShipping reports for each item whether its SKU has sold units although no shipment of it was ever
 // reported to any shard.
-func (r *skus) shippingUnknown(ctx context.Context, items []CountItem) ([]bool, error) {
-	ctx, end, err := r.during(ctx, anyOther)
+func (r *skuOps) findUnknownShipping(ctx context.Context, items []CountItem) ([]bool, error) {
+	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {
 		return nil, err
 	}
-	defer end()
+	defer release()
 	names := make([]allocator.SKU, len(items))
 	for i := range items {
 		names[i] = allocator.SKU(items[i].SKU)
 	}
-	shards := make([][]allocator.Sales, r.selling())
+	shards := make([][]allocator.Sales, r.activeShards())
 	err = InParallel(len(shards), len(shards), func(shard int) (err error) {
-		shards[shard], err = r.dispatch.Sales(ctx, allocator.ShardID(shard), names)
+		shards[shard], err = r.dispatcher.Sales(ctx, allocator.ShardID(shard), names)
 		return err
 	})
 	unknown := make([]bool, len(items))
@@ -174,7 +174,7 @@ func (r *skus) shippingUnknown(ctx context.Context, items []CountItem) ([]bool, 
 
 // RecordCount records the inventory count of one SKU. If the count causes a shortfall, it waits until all shards
 // know about it. It can be rejected with the same codes as an item of RecordCounts.
-func (r *skus) Count(ctx context.Context, item CountItem) (Changed, error) {
+func (r *skuOps) Count(ctx context.Context, item CountItem) (Changed, error) {
 	sku := item.SKU
 	all, err := r.Counts(ctx, []CountItem{item})
 	if err != nil {
@@ -183,7 +183,7 @@ func (r *skus) Count(ctx context.Context, item CountItem) (Changed, error) {
 	c := &all[0]
 	res := Changed{SKUVersion: api.SKUVersion{SKU: sku, Version: c.Version}, Replayed: c.Replayed}
 	if c.Err == nil && c.Short > 0 {
-		res.Effect = r.takeEffect(ctx, allocator.SKU(sku), c.policyVersion)
+		res.Effect = r.awaitPolicyVersion(ctx, allocator.SKU(sku), c.policyVersion)
 	}
 	return res, c.Err
 }

@@ -15,23 +15,23 @@ import (
 //
 // It can be rejected with CodeSKUNotFound, CodePreconditionFailed, CodeSKUOnSale or CodeBelowReserved. It returns a
 // *ComponentInUse if the SKU is a component of a bundle.
-func (r *skus) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) error {
-	if err := r.upgraded(); err != nil {
+func (r *skuOps) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) error {
+	if err := r.requireFormat4(); err != nil {
 		return err
 	}
-	ctx, end, err := r.during(ctx, anyOther)
+	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {
 		return err
 	}
-	defer end()
+	defer release()
 	for {
-		version, err := r.endedEverywhere(ctx, allocator.SKU(sku), ifMatch)
+		version, err := r.prepareDelete(ctx, allocator.SKU(sku), ifMatch)
 		if err != nil {
 			return err
 		}
-		_, err = r.change(ctx, sku, &allocator.DeleteSKU{SKU: allocator.SKU(sku), IfMatch: version})
-		refusal, _ := errors.AsType[*Refusal](err)
-		if refusal == nil || refusal.Code != allocator.CodePreconditionFailed {
+		_, err = r.proposeAtAnchor(ctx, sku, &allocator.DeleteSKU{SKU: allocator.SKU(sku), IfMatch: version})
+		rejection, _ := errors.AsType[*Refusal](err)
+		if rejection == nil || rejection.Code != allocator.CodePreconditionFailed {
 			return err
 		}
 	}
@@ -39,51 +39,51 @@ func (r *skus) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) error 
 
 // prepareDelete checks on all shards that a SKU can be deleted, and returns its temporarily allocated units to
 // their sources. It returns the public version for which the check holds.
-func (r *skus) endedEverywhere(ctx context.Context, sku allocator.SKU, ifMatch uint64) (version uint64, err error) {
-	at, err := r.AtAnchor(ctx, string(sku))
+func (r *skuOps) prepareDelete(ctx context.Context, sku allocator.SKU, ifMatch uint64) (version uint64, err error) {
+	anchor, err := r.AtAnchor(ctx, string(sku))
 	if err != nil {
 		return 0, err
 	}
-	if version = at.Policy.PublicVersion(); ifMatch != 0 && ifMatch != version {
+	if version = anchor.Policy.PublicVersion(); ifMatch != 0 && ifMatch != version {
 		return 0, &Refusal{Code: allocator.CodePreconditionFailed, SKU: sku}
 	}
-	if e := r.takeEffect(ctx, sku, at.Policy.Version); len(e.PendingShards) > 0 {
-		return 0, unavailable(allocator.ShardID(e.PendingShards[0]), shardrpc.ReasonDeadline, time.Time{})
+	if e := r.awaitPolicyVersion(ctx, sku, anchor.Policy.Version); len(e.PendingShards) > 0 {
+		return 0, shardUnavailable(allocator.ShardID(e.PendingShards[0]), shardrpc.ReasonDeadline, time.Time{})
 	}
-	all, err := r.arrived(ctx, sku)
+	cut, err := r.awaitTransfers(ctx, sku)
 	if err != nil {
 		return 0, err
 	}
-	now, err := stockOf(sku, all, r.now())
+	stock, err := stockOf(sku, cut, r.now())
 	if err == nil {
-		err = now.deletable()
+		err = stock.checkDeletable()
 	}
 	if err == nil {
-		err = r.checkUnneeded(ctx, sku)
+		err = r.checkNotComponent(ctx, sku)
 	}
 	if err == nil {
-		err = r.giveBack(ctx, &now)
+		err = r.returnAllocations(ctx, &stock)
 	}
 	return version, err
 }
 
 // awaitTransfers reads an exact cut in which no units are in transit. Units that arrived later might belong to an
 // allocation that must be returned, and would be lost.
-func (r *skus) arrived(ctx context.Context, sku allocator.SKU) (shardrpc.Gathered, error) {
+func (r *skuOps) awaitTransfers(ctx context.Context, sku allocator.SKU) (shardrpc.Gathered, error) {
 	for {
-		all, err := r.exactCut(ctx, sku, true)
-		if err != nil || all.InTransit() == 0 {
-			return all, err
+		cut, err := r.readExactCut(ctx, sku, true)
+		if err != nil || cut.InTransit() == 0 {
+			return cut, err
 		}
-		if !sleep.For(ctx, maxCutPause) {
-			return all, unavailable(allocator.Anchor(sku, r.inUse), shardrpc.ReasonDeadline, time.Time{})
+		if !sleep.For(ctx, maxCutBackoff) {
+			return cut, shardUnavailable(allocator.Anchor(sku, r.anchorShards), shardrpc.ReasonDeadline, time.Time{})
 		}
 	}
 }
 
 // checkDeletable returns a *Rejection if the SKU is on sale or has units that are reserved or awaiting shipment. It
 // uses the time of the read, because the log time of an idle shard does not advance.
-func (s *Stock) deletable() error {
+func (s *Stock) checkDeletable() error {
 	now := allocator.Millis(s.AsOf.UnixMilli())
 	for i := range s.Cut {
 		b := &s.Cut[i]

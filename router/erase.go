@@ -9,8 +9,8 @@ import (
 
 // EraseBuyer removes a buyer's ID from all shards, and returns the number of reservations and receipts that had it.
 // It is idempotent. It is rejected with CodeBuyerHolds if the buyer has an open reservation.
-func (r *stock) EraseBuyer(ctx context.Context, buyerID string) (erased int64, err error) {
-	if err := r.upgraded(); err != nil {
+func (r *stockOps) EraseBuyer(ctx context.Context, buyerID string) (erased int64, err error) {
+	if err := r.requireFormat4(); err != nil {
 		return 0, err
 	}
 	// Check all shards first, so that no shard erases the buyer while another has an open reservation.
@@ -22,8 +22,8 @@ func (r *stock) EraseBuyer(ctx context.Context, buyerID string) (erased int64, e
 		return 0, err
 	}
 	var sum atomic.Int64
-	err = InParallel(r.shards, r.selling(), func(shard int) error {
-		c := allocator.EraseBuyer{Buyer: r.hash.buyer(buyerID), BuyerID: buyerID}
+	err = InParallel(r.shardCount, r.activeShards(), func(shard int) error {
+		c := allocator.EraseBuyer{Buyer: r.hasher.buyerHash(buyerID), BuyerID: buyerID}
 		for ; c.Part == 0 || c.Part < c.Parts; c.Part++ {
 			res, err := r.propose(ctx, allocator.ShardID(shard), &c)
 			if err != nil {

@@ -74,7 +74,7 @@ type Invalid struct{ Errors []api.FieldError }
 // Error gives the number of validation errors.
 func (e *Invalid) Error() string { return fmt.Sprintf("invalid request: %d errors", len(e.Errors)) }
 
-func invalid(e api.FieldError) error { return &Invalid{[]api.FieldError{e}} }
+func invalidField(e api.FieldError) error { return &Invalid{[]api.FieldError{e}} }
 
 // ShippingUnknown is the error for an inventory count of a SKU that has sales but no reported shipment. Stockade
 // cannot tell whether the count includes the sold units. The value is the SKU.
@@ -99,7 +99,7 @@ type UnknownID string
 // Error quotes the ID.
 func (e UnknownID) Error() string { return fmt.Sprintf("no reservation has the ID %q", string(e)) }
 
-func unavailable(shard allocator.ShardID, reason shardrpc.Reason, since time.Time) *Unavailable {
+func shardUnavailable(shard allocator.ShardID, reason shardrpc.Reason, since time.Time) *Unavailable {
 	return &Unavailable{Shard: shard, Reason: reason, Since: since}
 }
 
@@ -118,12 +118,12 @@ func publicCode(c allocator.Code) (allocator.Code, error) {
 }
 
 // decodeResponse converts a shard's response into a result and one of this package's errors.
-func decided(r shardrpc.Response) (allocator.Result, error) {
+func decodeResponse(r shardrpc.Response) (allocator.Result, error) {
 	var res allocator.Result
 	switch r.Outcome {
 	case shardrpc.Applied:
 	case shardrpc.NotApplied:
-		return res, unavailable(r.Shard, r.Reason, r.Since)
+		return res, shardUnavailable(r.Shard, r.Reason, r.Since)
 	default:
 		return res, &UnknownOutcome{Shard: r.Shard, Reason: r.Reason}
 	}
@@ -135,7 +135,7 @@ func decided(r shardrpc.Response) (allocator.Result, error) {
 	}
 	if res.Code == allocator.CodeOutboxFull {
 		// Another shard has not accepted this shard's messages for a long time. Nothing was applied.
-		return res, unavailable(r.Shard, shardrpc.ReasonOverloaded, time.Time{})
+		return res, shardUnavailable(r.Shard, shardrpc.ReasonOverloaded, time.Time{})
 	}
 	code, err := publicCode(res.Code)
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 const (
 	// eventPollInterval is how often a reader polls for new events. During a sale, a reader and its connection
 	// therefore wake up twenty times per second instead of once per event.
-	eventsEvery = 50 * time.Millisecond
+	eventPollInterval = 50 * time.Millisecond
 	// maxEventReaders bounds the memory of the readers, each of which needs a few hundred kilobytes.
 	maxEventReaders = 256
 	// SnapshotCursor is the cursor that starts a stream with a snapshot of the current state, followed by all
@@ -35,9 +35,9 @@ type eventFeed struct {
 	*core
 	readers atomic.Int64
 
-	mu     sync.Mutex
-	pages  map[pageKey]*EventPage
-	recent []pageKey // The keys of the cached pages, the oldest first.
+	mu        sync.Mutex
+	pages     map[pageKey]*EventPage
+	pageOrder []pageKey // The keys of the cached pages, the oldest first.
 }
 
 type pageKey struct {
@@ -55,23 +55,23 @@ type EventPage struct {
 	err    error
 	ready  chan struct{} // It is closed once the other fields are set.
 
-	encoded sync.Once
-	texts   [][]byte
+	encodeOnce    sync.Once
+	encodedEvents [][]byte
 }
 
 // Encoded returns the result of encode for each event. Only the first call encodes, and all readers share the
 // result.
 func (p *EventPage) Texts(encode func(shard allocator.ShardID, e *events.Event) []byte) [][]byte {
-	p.encoded.Do(func() {
+	p.encodeOnce.Do(func() {
 		for i := range p.Events {
-			p.texts = append(p.texts, encode(p.shard, &p.Events[i]))
+			p.encodedEvents = append(p.encodedEvents, encode(p.shard, &p.Events[i]))
 		}
 	})
-	return p.texts
+	return p.encodedEvents
 }
 
 // appendEntries decodes entries of a shard's event log and appends their events to the page.
-func (p *EventPage) read(entries []byte) error {
+func (p *EventPage) appendEntries(entries []byte) error {
 	p.size += len(entries)
 	for e, err := range events.Read(entries, p.from) {
 		if err != nil {
@@ -85,26 +85,26 @@ func (p *EventPage) read(entries []byte) error {
 // EventCursor holds a reader's position in the event stream of each shard.
 type EventCursor struct {
 	// A checksum of the cluster ID, to detect a cursor from another cluster.
-	Cluster uint32
-	at      []events.Position
+	Cluster   uint32
+	positions []events.Position
 }
 
 // Advance moves the cursor past an event of a page. Events of the initial snapshot have no position, so a reader
 // that disconnects during a shard's snapshot receives that snapshot again.
 func (c *EventCursor) Pass(p *EventPage, e *events.Event) {
 	if p.from != (events.Position{}) {
-		c.at[p.shard] = events.Position{Index: e.At.Index, Number: e.At.Number + 1}
+		c.positions[p.shard] = events.Position{Index: e.At.Index, Number: e.At.Number + 1}
 	}
 }
 
 // IsPastSnapshot reports whether the reader has received the initial snapshot of every shard, or needs none.
-func (c *EventCursor) Follows() bool { return !slices.Contains(c.at, events.Position{}) }
+func (c *EventCursor) Follows() bool { return !slices.Contains(c.positions, events.Position{}) }
 
 // AppendText appends the cursor in the form that Router.Events accepts. It never fails.
 func (c *EventCursor) AppendText(b []byte) ([]byte, error) {
-	var room [512]byte
-	raw := binary.LittleEndian.AppendUint32(append(room[:0], eventCursorVersion), c.Cluster)
-	for _, at := range c.at {
+	var buf [512]byte
+	raw := binary.LittleEndian.AppendUint32(append(buf[:0], eventCursorVersion), c.Cluster)
+	for _, at := range c.positions {
 		raw = binary.AppendUvarint(binary.AppendUvarint(raw, at.Index), uint64(at.Number))
 	}
 	return base64.RawURLEncoding.AppendEncode(b, raw), nil
@@ -114,17 +114,17 @@ const eventCursorVersion = 1
 
 // parseCursor decodes a cursor. It returns events.ErrGone for a cursor from another cluster.
 func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
-	c := &EventCursor{Cluster: crc32.ChecksumIEEE([]byte(f.members.Cluster().ID)), at: make([]events.Position, f.shards)}
+	c := &EventCursor{Cluster: crc32.ChecksumIEEE([]byte(f.members.Cluster().ID)), positions: make([]events.Position, f.shardCount)}
 	switch text {
 	case FromPresent:
 		return c, nil
 	case "":
-		for i := range c.at {
-			c.at[i] = events.Now
+		for i := range c.positions {
+			c.positions[i] = events.Now
 		}
 		return c, nil
 	}
-	invalid := invalid(api.FieldError{Parameter: "after", Detail: "must be the cursor of an earlier event, or " + FromPresent})
+	invalid := invalidField(api.FieldError{Parameter: "after", Detail: "must be the cursor of an earlier event, or " + FromPresent})
 	raw, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || len(raw) < 5 || raw[0] != eventCursorVersion {
 		return nil, invalid
@@ -133,13 +133,13 @@ func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
 		return nil, events.ErrGone
 	}
 	raw = raw[5:]
-	for i := range c.at {
+	for i := range c.positions {
 		index, n := binary.Uvarint(raw)
 		number, m := binary.Uvarint(raw[max(n, 0):])
 		if n <= 0 || m <= 0 || number > 1<<32-1 {
 			return nil, invalid
 		}
-		c.at[i], raw = events.Position{Index: index, Number: uint32(number)}, raw[n+m:]
+		c.positions[i], raw = events.Position{Index: index, Number: uint32(number)}, raw[n+m:]
 	}
 	if len(raw) > 0 {
 		return nil, invalid
@@ -155,7 +155,7 @@ func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
 //
 // Events returns events.ErrGone if the events after the cursor are no longer retained. An unavailable shard
 // contributes no events until it recovers.
-func (f *eventFeed) Events(ctx context.Context, after string, show func(*EventCursor, []*EventPage) error) error {
+func (f *eventFeed) Events(ctx context.Context, after string, deliver func(*EventCursor, []*EventPage) error) error {
 	cursor, err := f.parseCursor(after)
 	if err != nil {
 		return err
@@ -164,15 +164,15 @@ func (f *eventFeed) Events(ctx context.Context, after string, show func(*EventCu
 	if f.readers.Add(1) > maxEventReaders {
 		return &Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true}
 	}
-	r := &eventReader{eventFeed: f, ctx: ctx, cursor: cursor, show: show}
-	if err := r.start(); err != nil {
+	r := &eventReader{eventFeed: f, ctx: ctx, cursor: cursor, deliver: deliver}
+	if err := r.resolveStartPositions(); err != nil {
 		return err
 	}
 	for {
-		due, err := r.follow()
-		for shard := range cursor.at {
-			if err == nil && cursor.at[shard] == (events.Position{}) {
-				err = r.present(allocator.ShardID(shard))
+		due, err := r.deliverNewEvents()
+		for shard := range cursor.positions {
+			if err == nil && cursor.positions[shard] == (events.Position{}) {
+				err = r.deliverSnapshot(allocator.ShardID(shard))
 			}
 		}
 		if err != nil {
@@ -187,21 +187,21 @@ func (f *eventFeed) Events(ctx context.Context, after string, show func(*EventCu
 // eventReader holds the state of one call to Events.
 type eventReader struct {
 	*eventFeed
-	ctx    context.Context
-	cursor *EventCursor
-	show   func(*EventCursor, []*EventPage) error
+	ctx     context.Context
+	cursor  *EventCursor
+	deliver func(*EventCursor, []*EventPage) error
 }
 
 // resolveStartPositions replaces each events.Now in the cursor with the shard's current position.
-func (r *eventReader) start() error {
+func (r *eventReader) resolveStartPositions() error {
 	ctx, cancel := context.WithTimeout(r.ctx, shardrpc.DefaultTimeout)
 	defer cancel()
-	for shard := range r.cursor.at {
-		for r.cursor.at[shard] == events.Now {
-			next, err := r.dispatch.Events(ctx, shardrpc.EventsRequest{Shard: allocator.ShardID(shard), From: events.Now}, nil)
+	for shard := range r.cursor.positions {
+		for r.cursor.positions[shard] == events.Now {
+			next, err := r.dispatcher.Events(ctx, shardrpc.EventsRequest{Shard: allocator.ShardID(shard), From: events.Now}, nil)
 			if err == nil {
-				r.cursor.at[shard] = next
-			} else if !sleep.For(ctx, eventsEvery) {
+				r.cursor.positions[shard] = next
+			} else if !sleep.For(ctx, eventPollInterval) {
 				return asUnavailable(err)
 			}
 		}
@@ -211,74 +211,74 @@ func (r *eventReader) start() error {
 
 // deliverNewEvents delivers one page of new events per shard, and returns when to poll again. The interval counts
 // from the oldest read, so that a page that another reader read earlier does not delay the events after it.
-func (r *eventReader) follow() (due time.Time, err error) {
+func (r *eventReader) deliverNewEvents() (due time.Time, err error) {
 	oldestRead := time.Now()
 	behind := false
-	pages := make([]*EventPage, len(r.cursor.at))
+	pages := make([]*EventPage, len(r.cursor.positions))
 	var reading sync.WaitGroup
-	for shard, at := range r.cursor.at {
+	for shard, at := range r.cursor.positions {
 		if at != (events.Position{}) {
-			reading.Go(func() { pages[shard] = r.page(r.ctx, pageKey{allocator.ShardID(shard), at}) })
+			reading.Go(func() { pages[shard] = r.readPage(r.ctx, pageKey{allocator.ShardID(shard), at}) })
 		}
 	}
 	reading.Wait()
-	var news []*EventPage
+	var newPages []*EventPage
 	for _, p := range pages {
 		switch {
 		case p == nil || p.err != nil && !errors.Is(p.err, events.ErrGone):
 		case p.err != nil:
 			return due, p.err
 		default:
-			news = append(news, p)
+			newPages = append(newPages, p)
 			behind = behind || p.size >= events.FullPage
 			if p.readAt.Before(oldestRead) {
 				oldestRead = p.readAt
 			}
 		}
 	}
-	if err := r.show(r.cursor, news); err != nil {
+	if err := r.deliver(r.cursor, newPages); err != nil {
 		return due, err
 	}
-	for _, p := range news {
-		r.cursor.at[p.shard] = p.next
+	for _, p := range newPages {
+		r.cursor.positions[p.shard] = p.next
 	}
 	if behind {
 		return oldestRead, nil
 	}
-	return oldestRead.Add(eventsEvery), nil
+	return oldestRead.Add(eventPollInterval), nil
 }
 
 // deliverSnapshot delivers the current state of a shard as events. Meanwhile, it keeps delivering new events from
 // the shards whose snapshots are complete.
-func (r *eventReader) present(shard allocator.ShardID) error {
-	var refused error
+func (r *eventReader) deliverSnapshot(shard allocator.ShardID) error {
+	var deliverErr error
 	last := time.Now()
-	next, err := r.dispatch.Events(r.ctx, shardrpc.EventsRequest{Shard: shard}, func(entries []byte) error {
+	next, err := r.dispatcher.Events(r.ctx, shardrpc.EventsRequest{Shard: shard}, func(entries []byte) error {
 		p := &EventPage{pageKey: pageKey{shard: shard}}
-		refused = p.read(entries)
-		if refused == nil {
-			refused = r.show(r.cursor, []*EventPage{p})
+		deliverErr = p.appendEntries(entries)
+		if deliverErr == nil {
+			deliverErr = r.deliver(r.cursor, []*EventPage{p})
 		}
-		if refused == nil && time.Since(last) > eventsEvery {
-			_, refused = r.follow()
+		if deliverErr == nil && time.Since(last) > eventPollInterval {
+			_, deliverErr = r.deliverNewEvents()
 			last = time.Now()
 		}
-		return refused
+		return deliverErr
 	})
 	if err == nil {
-		r.cursor.at[shard] = next
+		r.cursor.positions[shard] = next
 	}
 	// Any other error means that the shard is unavailable. The caller tries again.
-	return refused
+	return deliverErr
 }
 
 // readPage returns the events that follow a position, from the cache if another reader has requested them.
-func (f *eventFeed) page(ctx context.Context, key pageKey) *EventPage {
+func (f *eventFeed) readPage(ctx context.Context, key pageKey) *EventPage {
 	f.mu.Lock()
 	p, ok := f.pages[key]
 	if !ok {
 		p = &EventPage{pageKey: key, readAt: time.Now(), ready: make(chan struct{})}
-		f.keep(p)
+		f.cachePage(p)
 	}
 	f.mu.Unlock()
 	if ok {
@@ -289,13 +289,13 @@ func (f *eventFeed) page(ctx context.Context, key pageKey) *EventPage {
 			return &EventPage{err: ctx.Err()}
 		}
 	}
-	p.next, p.err = f.dispatch.Events(ctx, shardrpc.EventsRequest{Shard: key.shard, From: key.from}, p.read)
+	p.next, p.err = f.dispatcher.Events(ctx, shardrpc.EventsRequest{Shard: key.shard, From: key.from}, p.appendEntries)
 	close(p.ready)
 	if p.err != nil || p.next == key.from { // Do not cache a failed or empty read.
 		f.mu.Lock()
 		if f.pages[key] == p {
 			delete(f.pages, key)
-			f.recent = slices.DeleteFunc(f.recent, func(k pageKey) bool { return k == key })
+			f.pageOrder = slices.DeleteFunc(f.pageOrder, func(k pageKey) bool { return k == key })
 		}
 		f.mu.Unlock()
 	}
@@ -303,17 +303,17 @@ func (f *eventFeed) page(ctx context.Context, key pageKey) *EventPage {
 }
 
 // cachedPagesPerShard is large enough for readers that poll at different moments.
-const pagesPerShard = 2
+const cachedPagesPerShard = 2
 
 // cachePage adds a page to the cache, and evicts the oldest page if the cache is full. The caller must hold mu.
-func (f *eventFeed) keep(p *EventPage) {
+func (f *eventFeed) cachePage(p *EventPage) {
 	if f.pages == nil {
 		f.pages = make(map[pageKey]*EventPage)
 	}
 	f.pages[p.pageKey] = p
-	f.recent = append(f.recent, p.pageKey)
-	if len(f.recent) > pagesPerShard*f.shards {
-		delete(f.pages, f.recent[0])
-		f.recent = f.recent[1:]
+	f.pageOrder = append(f.pageOrder, p.pageKey)
+	if len(f.pageOrder) > cachedPagesPerShard*f.shardCount {
+		delete(f.pages, f.pageOrder[0])
+		f.pageOrder = f.pageOrder[1:]
 	}
 }

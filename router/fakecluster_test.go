@@ -25,10 +25,10 @@ var testSecret = [16]byte{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
 
 // router returns a new router that uses testSecret, after applying the given changes to it.
 func (c *fakeCluster) router(t *testing.T, change ...func(*Router)) *Router {
-	return c.withSecret(t, testSecret, change...)
+	return c.routerWithSecret(t, testSecret, change...)
 }
 
-func (c *fakeCluster) withSecret(t *testing.T, secret [16]byte, change ...func(*Router)) *Router {
+func (c *fakeCluster) routerWithSecret(t *testing.T, secret [16]byte, change ...func(*Router)) *Router {
 	members := &fakeMembers{cluster: clusterconfig.Cluster{
 		ID: "c1", Shards: len(c.States), HashSecret: hex.EncodeToString(secret[:]), RetentionMS: (15 * time.Minute).Milliseconds(),
 	}}
@@ -41,24 +41,24 @@ func (c *fakeCluster) withSecret(t *testing.T, secret [16]byte, change ...func(*
 
 // fakeMembers implements Members. Its first changes can time out, as if their results were lost.
 type fakeMembers struct {
-	cluster clusterconfig.Cluster
-	asked   int
-	lose    int
-	refused error
+	cluster       clusterconfig.Cluster
+	changeCalls   int
+	resultsToLose int
+	rejection     error
 }
 
 func (f *fakeMembers) Cluster() *clusterconfig.Cluster { return &f.cluster }
 
 func (f *fakeMembers) Change(context.Context, clusterconfig.Change) (*clusterconfig.Cluster, error) {
-	f.asked++
-	f.lose--
-	if f.lose >= 0 {
+	f.changeCalls++
+	f.resultsToLose--
+	if f.resultsToLose >= 0 {
 		return nil, context.DeadlineExceeded
 	}
-	return nil, f.refused
+	return nil, f.rejection
 }
 
-func put(t *testing.T, r *Router, sku string, units int64, change ...func(*api.PatchSKURequest)) {
+func mustCreateSKU(t *testing.T, r *Router, sku string, units int64, change ...func(*api.PatchSKURequest)) {
 	t.Helper()
 	req := PutSKURequest{SKU: sku}
 	req.OnHand = &units
@@ -71,21 +71,21 @@ func put(t *testing.T, r *Router, sku string, units int64, change ...func(*api.P
 }
 
 // singleRequest returns a reserve request for units of one SKU.
-func one(sku string, units int64, key string) api.ReserveBatchItem {
+func singleRequest(sku string, units int64, key string) api.ReserveBatchItem {
 	return api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: api.ReserveRequest{SKU: sku, Quantity: units}}
 }
 
-func cart(key string, lines ...api.Line) api.ReserveBatchItem {
+func cartRequest(key string, lines ...api.Line) api.ReserveBatchItem {
 	return api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: api.ReserveRequest{Lines: lines}}
 }
 
 // withBuyer returns the request with a buyer ID.
-func by(buyer string, req api.ReserveBatchItem) api.ReserveBatchItem {
+func withBuyer(buyer string, req api.ReserveBatchItem) api.ReserveBatchItem {
 	req.BuyerID = buyer
 	return req
 }
 
-func reserve(t *testing.T, r *Router, req api.ReserveBatchItem) allocator.Result {
+func mustReserve(t *testing.T, r *Router, req api.ReserveBatchItem) allocator.Result {
 	t.Helper()
 	got, err := r.Reserve(t.Context(), req)
 	if err != nil {

@@ -16,32 +16,32 @@ type fakeLevels struct {
 	c   *fakeCluster
 	age time.Duration // The age that Cut reports.
 
-	mu     sync.Mutex
-	wanted map[allocator.SKU]int
+	mu            sync.Mutex
+	subscriptions map[allocator.SKU]int
 }
 
 func newFakeLevels(c *fakeCluster) *fakeLevels {
-	return &fakeLevels{c: c, wanted: make(map[allocator.SKU]int)}
+	return &fakeLevels{c: c, subscriptions: make(map[allocator.SKU]int)}
 }
 
 // install makes a router use the levels. It is an option for fakeCluster.router.
-func (l *fakeLevels) use(r *Router) { r.levels = l }
+func (l *fakeLevels) install(r *Router) { r.levels = l }
 
 func (l *fakeLevels) Want(sku allocator.SKU) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.wanted[sku]++
+	l.subscriptions[sku]++
 	return true
 }
 
-func (l *fakeLevels) wants(sku allocator.SKU) int {
+func (l *fakeLevels) subscriptionCount(sku allocator.SKU) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.wanted[sku]
+	return l.subscriptions[sku]
 }
 
 func (l *fakeLevels) Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, ok bool) {
-	if l.wants(sku) == 0 {
+	if l.subscriptionCount(sku) == 0 {
 		return nil, asOf, false
 	}
 	l.c.Mu.Lock()

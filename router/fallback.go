@@ -49,7 +49,7 @@ func markFallbackNodes(cluster *api.Cluster) {
 
 // IsFallback reports whether Nodes lists the node as a fallback node. It returns false if the list is unavailable, and
 // for the empty ID of a standalone router.
-func (r *cluster) IsFallback(ctx context.Context, id shardrpc.NodeID) bool {
+func (r *clusterOps) IsFallback(ctx context.Context, id shardrpc.NodeID) bool {
 	if id == "" {
 		return false
 	}

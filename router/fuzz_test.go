@@ -11,7 +11,7 @@ import (
 )
 
 // Parsing a text may allocate enough memory for a few copies of it, and for an error.
-const textPerByte, textAlways = 8, 32 << 10
+const maxAllocPerInputByte, maxAllocOverhead = 8, 32 << 10
 
 // FuzzCursor decodes arbitrary cursors. An accepted cursor must be the only encoding of its position.
 func FuzzCursor(f *testing.F) {
@@ -26,7 +26,7 @@ func FuzzCursor(f *testing.F) {
 	f.Fuzz(func(t *testing.T, cursor string) {
 		var after allocator.SKU
 		var err error
-		fuzzing.InProportion(t, []byte(cursor), textPerByte, textAlways, func() { after, err = decodeCursor(cursor) })
+		fuzzing.InProportion(t, []byte(cursor), maxAllocPerInputByte, maxAllocOverhead, func() { after, err = decodeCursor(cursor) })
 		switch {
 		case err != nil || cursor == "":
 			if after != "" {
@@ -50,11 +50,11 @@ func FuzzKeyTime(f *testing.F) {
 	f.Add("zzzzzzzzzzzzzzzzzzzzzzzzzz")
 	f.Fuzz(func(t *testing.T, key string) {
 		var at allocator.Millis
-		fuzzing.InProportion(t, []byte(key), textPerByte, textAlways, func() { at = keyTime(key) })
+		fuzzing.InProportion(t, []byte(key), maxAllocPerInputByte, maxAllocOverhead, func() { at = keyTime(key) })
 		if at == 0 {
 			return
 		}
-		if at < firstKeyTime || at >= lastKeyTime {
+		if at < minKeyTime || at >= maxKeyTime {
 			t.Errorf("the key %q has the time %d, want one between 2020 and 2100", key, at)
 		}
 		if len(key) == ulidLen {

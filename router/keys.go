@@ -9,52 +9,52 @@ import (
 	"stockade/allocator"
 )
 
-// domain separates hashes by purpose, so that the same text has a different hash in each domain. All routers must
+// hashDomain separates hashes by purpose, so that the same text has a different hash in each domain. All routers must
 // agree on the values, so never change or reuse one.
-type domain byte
+type hashDomain byte
 
 const (
-	domainRouting     domain = iota + 1 // The choice of the home shard.
-	domainIdempotency                   // A reservation's idempotency key, scoped to its buyer.
-	domainBuyer                         // A buyer ID.
-	domainReturn                        // A return's key, scoped to its reservation.
-	domainPut                           // A PUT's key, scoped to its SKU.
-	domainRestock                       // A restock's key, scoped to its SKU.
-	domainAdjust                        // An adjustment's key, scoped to its SKU.
-	domainBody                          // The fingerprint of a request body.
-	domainIDs                           // The cluster-specific value in reservation IDs.
-	domainShip                          // A shipment's key, scoped to its reservation.
-	domainCount                         // An inventory count's key, scoped to its SKU.
-	domainChange                        // A change's key, scoped to its reservation.
-	domainWait                          // A waitlist request's body. Its key uses domainIdempotency.
-	domainMove                          // A move's key, scoped to its source SKU.
-	domainExchange                      // An exchange's key, scoped to its reservation.
-	domainBulkJob                       // The ID of a bulk job.
+	domainRouting     hashDomain = iota + 1 // The choice of the home shard.
+	domainIdempotency                       // A reservation's idempotency key, scoped to its buyer.
+	domainBuyer                             // A buyer ID.
+	domainReturn                            // A return's key, scoped to its reservation.
+	domainPut                               // A PUT's key, scoped to its SKU.
+	domainRestock                           // A restock's key, scoped to its SKU.
+	domainAdjust                            // An adjustment's key, scoped to its SKU.
+	domainBody                              // The fingerprint of a request body.
+	domainIDs                               // The cluster-specific value in reservation IDs.
+	domainShip                              // A shipment's key, scoped to its reservation.
+	domainCount                             // An inventory count's key, scoped to its SKU.
+	domainChange                            // A change's key, scoped to its reservation.
+	domainWait                              // A waitlist request's body. Its key uses domainIdempotency.
+	domainMove                              // A move's key, scoped to its source SKU.
+	domainExchange                          // An exchange's key, scoped to its reservation.
+	domainBulkJob                           // The ID of a bulk job.
 )
 
 // hasher computes the cluster's keyed hashes with SipHash-2-4 and 128 bits of output. Without the secret, a client
 // cannot construct colliding keys or overload one shard. A hasher is immutable.
 type hasher struct {
-	k0, k1    uint64
-	purchases *purchases
+	k0, k1      uint64
+	tokenSigner *purchaseTokenSigner
 }
 
 func newHasher(secret [16]byte) hasher {
 	return hasher{
-		k0:        binary.LittleEndian.Uint64(secret[:8]),
-		k1:        binary.LittleEndian.Uint64(secret[8:]),
-		purchases: newPurchases(secret),
+		k0:          binary.LittleEndian.Uint64(secret[:8]),
+		k1:          binary.LittleEndian.Uint64(secret[8:]),
+		tokenSigner: newPurchaseTokenSigner(secret),
 	}
 }
 
 // hashBufferSize is the size of a stack buffer that fits most hash inputs, which avoids an allocation.
-const hashRoom = 512
+const hashBufferSize = 512
 
 // sum hashes parts in a domain. Each part is preceded by its length, so that
 // different lists never have the same input.
-func (h hasher) sum(d domain, parts ...string) [16]byte {
-	var room [hashRoom]byte
-	b := append(room[:0], byte(d))
+func (h hasher) sum(d hashDomain, parts ...string) [16]byte {
+	var buf [hashBufferSize]byte
+	b := append(buf[:0], byte(d))
 	for _, p := range parts {
 		b = appendText(b, p)
 	}
@@ -68,14 +68,14 @@ func (h hasher) sumBytes(b []byte) (out [16]byte) {
 	return out
 }
 
-func (h hasher) home(routingKey string, shards int) allocator.ShardID {
+func (h hasher) homeShard(routingKey string, shards int) allocator.ShardID {
 	sum := h.sum(domainRouting, routingKey)
 	return allocator.ShardID(binary.LittleEndian.Uint64(sum[:8]) % uint64(shards))
 }
 
 // commandKey hashes an idempotency key within a scope. If the client sent no key, it returns a random one, so that
 // the router's own retries of the command take effect only once.
-func (h hasher) key(d domain, scope, key string) allocator.Key {
+func (h hasher) commandKey(d hashDomain, scope, key string) allocator.Key {
 	if key == "" {
 		return allocator.Key(randomKey())
 	}
@@ -83,12 +83,12 @@ func (h hasher) key(d domain, scope, key string) allocator.Key {
 }
 
 // idMark returns the value that distinguishes this cluster's reservation IDs from those of other clusters.
-func (h hasher) ids() allocator.IDMark {
+func (h hasher) idMark() allocator.IDMark {
 	sum := h.sum(domainIDs)
 	return allocator.IDMark(binary.LittleEndian.Uint16(sum[:2]))
 }
 
-func (h hasher) buyer(id string) allocator.Buyer {
+func (h hasher) buyerHash(id string) allocator.Buyer {
 	if id == "" {
 		return allocator.Buyer{}
 	}
@@ -96,7 +96,7 @@ func (h hasher) buyer(id string) allocator.Buyer {
 }
 
 // fingerprint hashes a body in its canonical encoding.
-func (h hasher) fingerprint(b body) allocator.Fingerprint {
+func (h hasher) fingerprint(b canonicalBody) allocator.Fingerprint {
 	sum := h.sumBytes(b)
 	return allocator.Fingerprint(binary.LittleEndian.Uint64(sum[:8]))
 }
@@ -110,25 +110,25 @@ func randomKey() (key [16]byte) {
 // canonicalBody is the canonical encoding of a client's request, from which its fingerprint is computed. Two
 // encodings are equal exactly if the requests are equal. Values have fixed positions, strings are prefixed with
 // their length, and each operation has its own prefix.
-type body []byte
+type canonicalBody []byte
 
 // newBody starts the canonical encoding of a request for the given operation.
-func newBody(op domain) body {
-	return append(make(body, 0, hashRoom), byte(domainBody), byte(op))
+func newBody(op hashDomain) canonicalBody {
+	return append(make(canonicalBody, 0, hashBufferSize), byte(domainBody), byte(op))
 }
 
-func (b body) text(s string) body { return appendText(b, s) }
+func (b canonicalBody) text(s string) canonicalBody { return appendText(b, s) }
 
-func (b body) number(n int64) body { return binary.AppendVarint(b, n) }
+func (b canonicalBody) number(n int64) canonicalBody { return binary.AppendVarint(b, n) }
 
-func (b body) flags(flags ...bool) body {
+func (b canonicalBody) flags(flags ...bool) canonicalBody {
 	for _, f := range flags {
 		b = append(b, boolByte(f))
 	}
 	return b
 }
 
-func (b body) lines(lines []allocator.Line) body {
+func (b canonicalBody) lines(lines []allocator.Line) canonicalBody {
 	b = binary.AppendUvarint(b, uint64(len(lines)))
 	for _, l := range lines {
 		b = b.text(string(l.SKU)).number(int64(l.Quantity))

@@ -19,15 +19,15 @@ import (
 // on home shards and keys.
 func TestHashesNeverChange(t *testing.T) {
 	h := newHasher(testSecret)
-	key := h.key(domainIdempotency, "buyer", "key")
-	buyer := h.buyer("buyer")
+	key := h.commandKey(domainIdempotency, "buyer", "key")
+	buyer := h.buyerHash("buyer")
 	body := h.fingerprint(newBody(domainIdempotency).text("buyer").number(5).flags(true).lines([]allocator.Line{{SKU: "a", Quantity: 2}}))
 	for _, c := range []struct{ name, got, want string }{
 		{"key", hex.EncodeToString(key[:]), "6c87afe0eee7b14d047ae4c2842a8caf"},
 		{"buyer", hex.EncodeToString(buyer[:]), "6d5c5c11aedd5ce29765086debe21f5d"},
 		{"body", fmt.Sprintf("%016x", uint64(body)), "220e8d0629f592ed"},
-		{"ids", fmt.Sprintf("%04x", uint16(h.ids())), "0c13"},
-		{"home", fmt.Sprint(h.home("buyer", 1000)), "533"},
+		{"ids", fmt.Sprintf("%04x", uint16(h.idMark())), "0c13"},
+		{"home", fmt.Sprint(h.homeShard("buyer", 1000)), "533"},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, c.got, c.want)
@@ -35,7 +35,7 @@ func TestHashesNeverChange(t *testing.T) {
 	}
 }
 
-func TestHashesAreKeptApart(t *testing.T) {
+func TestHashDomainsDoNotCollide(t *testing.T) {
 	h := newHasher(testSecret)
 	seen := make(map[[16]byte]string)
 	add := func(name string, sum [16]byte) {
@@ -52,19 +52,19 @@ func TestHashesAreKeptApart(t *testing.T) {
 	other := testSecret
 	other[15]++
 	add("another secret", newHasher(other).sum(domainRouting, "a", "b"))
-	made, another := h.key(domainReturn, "", ""), h.key(domainReturn, "", "")
+	made, another := h.commandKey(domainReturn, "", ""), h.commandKey(domainReturn, "", "")
 	if made == another {
 		t.Error("two requests without a key got the same random key, want different ones")
 	}
 }
 
 // TestHomeShardsAreBalanced checks that all shards get about the same share of buyers.
-func TestHomesAreSpread(t *testing.T) {
+func TestHomeShardsAreBalanced(t *testing.T) {
 	h := newHasher(testSecret)
 	const shards, keys = 16, 16_000
 	var count [shards]int
 	for i := range keys {
-		count[h.home(fmt.Sprint("buyer-", i), shards)]++
+		count[h.homeShard(fmt.Sprint("buyer-", i), shards)]++
 	}
 	for shard, n := range count {
 		if n < keys/shards*8/10 || n > keys/shards*12/10 {
@@ -73,8 +73,8 @@ func TestHomesAreSpread(t *testing.T) {
 	}
 }
 
-func TestBodiesDifferWhenRequestsDo(t *testing.T) {
-	r := reservations{&core{shards: 1, inUse: 1, selling: func() int { return 1 }, hash: newHasher(testSecret)}}
+func TestReserveFingerprint(t *testing.T) {
+	r := reservationOps{&core{shardCount: 1, anchorShards: 1, activeShards: func() int { return 1 }, hasher: newHasher(testSecret)}}
 	base := api.ReserveBatchItem{IdempotencyKey: "k", ReserveRequest: api.ReserveRequest{
 		BuyerID: "b", Reference: "r", TTLSeconds: 1, WaitMS: 1, Lines: []api.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 2}},
 	}}
@@ -82,7 +82,7 @@ func TestBodiesDifferWhenRequestsDo(t *testing.T) {
 		req := base
 		req.Lines = slices.Clone(base.Lines)
 		change(&req)
-		p, err := r.reserve(&req)
+		p, err := r.reserveProposal(&req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -129,8 +129,8 @@ func TestBodiesDifferWhenRequestsDo(t *testing.T) {
 }
 
 // TestPutBodyCoversAllPolicyFields checks that each policy field that clients can set changes the canonical body.
-func TestPutsDifferWhenPoliciesDo(t *testing.T) {
-	bodies := map[string]string{string(putBody(&allocator.PutSKU{SKU: "a"})): "nothing"}
+func TestPutBodyCoversAllPolicyFields(t *testing.T) {
+	bodies := map[string]string{string(canonicalPutBody(&allocator.PutSKU{SKU: "a"})): "nothing"}
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[allocator.Policy]()) {
 		if slices.Contains([]string{"Version", "Paused", "Short", "Deleted", "Born", "InternalChanges"}, f.Name) {
 			continue
@@ -145,10 +145,10 @@ func TestPutsDifferWhenPoliciesDo(t *testing.T) {
 		} else {
 			v.Index(0).SetUint(1)
 		}
-		if other, taken := bodies[string(putBody(&c))]; taken {
+		if other, taken := bodies[string(canonicalPutBody(&c))]; taken {
 			t.Errorf("setting %s gives the same body as setting %s, want different bodies", f.Name, other)
 		}
-		bodies[string(putBody(&c))] = f.Name
+		bodies[string(canonicalPutBody(&c))] = f.Name
 	}
 }
 
@@ -178,12 +178,12 @@ func TestKeyTime(t *testing.T) {
 		{strings.Replace(uuid(at), "-", "_", 1), 0},
 		{"x" + uuid(at)[1:], 0},
 		{uuid(at) + "0", 0},
-		{uuid(0), 0},                       // 1970
-		{uuid(lastKeyTime), 0},             // 2100
-		{uuid(firstKeyTime), firstKeyTime}, // 2020
-		{"8" + ulid(at)[1:], 0},            // more than 48 bits
-		{ulid(at)[:25] + "U", 0},           // not in the alphabet
-		{"01234567890123456789012345", 0},  // an order number
+		{uuid(0), 0},                      // 1970
+		{uuid(maxKeyTime), 0},             // 2100
+		{uuid(minKeyTime), minKeyTime},    // 2020
+		{"8" + ulid(at)[1:], 0},           // more than 48 bits
+		{ulid(at)[:25] + "U", 0},          // not in the alphabet
+		{"01234567890123456789012345", 0}, // an order number
 		{"order-1", 0},
 		{"", 0},
 	} {
@@ -194,7 +194,7 @@ func TestKeyTime(t *testing.T) {
 }
 
 // TestMergeLines compares mergeLines with a simple model, for random lines.
-func TestMergedLines(t *testing.T) {
+func TestMergeLines(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		lines := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) api.Line {
 			return api.Line{
@@ -228,10 +228,10 @@ func TestMergedLines(t *testing.T) {
 
 // TestIDMarkDependsOnSecret checks that clusters have different ID marks. TestHashesNeverChange checks that the
 // routers of one cluster have the same mark.
-func TestIDsAreMarked(t *testing.T) {
+func TestIDMarkDependsOnSecret(t *testing.T) {
 	other := testSecret
 	other[0]++
-	if newHasher(testSecret).ids() == newHasher(other).ids() {
+	if newHasher(testSecret).idMark() == newHasher(other).idMark() {
 		t.Error("two secrets give the same ID mark, want different ones (the chance of a coincidence is 1 in 65,536)")
 	}
 }

@@ -14,8 +14,8 @@ import (
 // The time in a key is used only if it lies between these bounds. Any other time means that the key merely looks
 // like a UUIDv7 or a ULID.
 var (
-	firstKeyTime = allocator.Millis(time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli())
-	lastKeyTime  = allocator.Millis(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli())
+	minKeyTime = allocator.Millis(time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli())
+	maxKeyTime = allocator.Millis(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli())
 )
 
 const (
@@ -34,7 +34,7 @@ func keyTime(key string) allocator.Millis {
 	case ulidLen:
 		t = ulidTime(key)
 	}
-	if t < firstKeyTime || t >= lastKeyTime {
+	if t < minKeyTime || t >= maxKeyTime {
 		return 0
 	}
 	return t
@@ -43,7 +43,7 @@ func keyTime(key string) allocator.Millis {
 // stockKeyTime is keyTime for a restock, an adjustment or a move. It returns 0 before format 6, where these commands
 // cannot carry the time.
 func (r *core) stockKeyTime(key string) allocator.Millis {
-	if r.knows(format.Rules) != nil {
+	if r.requireFormat(format.Rules) != nil {
 		return 0
 	}
 	return keyTime(key)

@@ -6,11 +6,11 @@ import (
 )
 
 // requireFormat4 is requireFormat for the commands and fields that format 4 introduced.
-func (r *core) upgraded() error { return r.knows(format.Receipts) }
+func (r *core) requireFormat4() error { return r.requireFormat(format.Receipts) }
 
 // requireFormat returns an *Unavailable if the cluster uses a format older than the given one. Shards cannot apply the
 // commands of a newer format until the upgrade is finalized.
-func (r *core) knows(since format.Version) error {
+func (r *core) requireFormat(since format.Version) error {
 	if r.members.Cluster().Format >= since {
 		return nil
 	}

@@ -38,48 +38,48 @@ var _ Levels = (*levels.Table)(nil)
 
 // rejectFromLevels returns a *Rejection if the cached levels prove that stock is insufficient and no other
 // rejection could apply. It returns nil to leave the decision to the shard.
-func (r *reservations) refuseByLevels(cmd *allocator.Reserve) error {
+func (r *reservationOps) rejectFromLevels(cmd *allocator.Reserve) error {
 	soldOut := func(l allocator.Line) bool { return r.levels.SoldOut(l.SKU, l.Quantity) }
-	limited := func(l allocator.Line) bool { return !r.onlyStockMatters(cmd.TTL, &l) }
+	limited := func(l allocator.Line) bool { return !r.policyAllowsLine(cmd.TTL, &l) }
 	if !slices.ContainsFunc(cmd.Lines, soldOut) || slices.ContainsFunc(cmd.Lines, limited) {
 		return nil
 	}
-	short := r.lacking(cmd.Lines)
-	if len(short) == 0 { // Units have become available since the first check.
+	shortages := r.shortagesFromLevels(cmd.Lines)
+	if len(shortages) == 0 { // Units have become available since the first check.
 		return nil
 	}
-	r.metrics.edge.Inc()
-	r.want(cmd.Lines)
-	refusal := &Refusal{
+	r.metrics.levelRejections.Inc()
+	r.subscribeLevels(cmd.Lines)
+	rejection := &Refusal{
 		Code:      allocator.CodeInsufficientStock,
-		SKU:       short[0].SKU,
-		Requested: short[0].Requested,
-		Available: short[0].Available,
+		SKU:       shortages[0].SKU,
+		Requested: shortages[0].Requested,
+		Available: shortages[0].Available,
 	}
 	if len(cmd.Lines) > 1 {
-		refusal.Shortages = short
+		rejection.Shortages = shortages
 	}
-	return refusal
+	return rejection
 }
 
 // shortagesFromLevels returns the lines that have too few units according to the cached levels.
-func (r *reservations) lacking(lines []allocator.Line) (short []allocator.Shortage) {
+func (r *reservationOps) shortagesFromLevels(lines []allocator.Line) (shortages []allocator.Shortage) {
 	for _, l := range lines {
 		if units, ok := r.levels.Left(l.SKU); ok && units < l.Quantity {
-			short = append(short, allocator.Shortage{SKU: l.SKU, Requested: l.Quantity, Available: max(0, units)})
+			shortages = append(shortages, allocator.Shortage{SKU: l.SKU, Requested: l.Quantity, Available: max(0, units)})
 		}
 	}
-	return short
+	return shortages
 }
 
 // policyAllowsLine reports whether the cached policy allows a line, so that only insufficient stock could reject
 // it. A wrong clock can change the reason of a rejection, but never rejects a possible sale.
-func (r *reservations) onlyStockMatters(ttl allocator.Millis, l *allocator.Line) bool {
+func (r *reservationOps) policyAllowsLine(ttl allocator.Millis, l *allocator.Line) bool {
 	cut, _, ok := r.levels.Cut(l.SKU)
 	if !ok {
 		return false
 	}
-	anchor := int(allocator.Anchor(l.SKU, r.inUse))
+	anchor := int(allocator.Anchor(l.SKU, r.anchorShards))
 	if anchor >= len(cut) || !cut[anchor].Known {
 		return false
 	}
@@ -92,18 +92,18 @@ func (r *reservations) onlyStockMatters(ttl allocator.Millis, l *allocator.Line)
 
 // levelsWouldHelp reports whether cached levels could have helped to reject or to route a request that ended with
 // the given code. It returns false for SKUs that do not exist, because clients can invent any number of them.
-func (r *core) helped(by allocator.Code) bool {
-	switch by {
+func (r *core) levelsWouldHelp(code allocator.Code) bool {
+	switch code {
 	case allocator.CodeSKUNotFound, allocator.CodeSKUUnknown:
 		return false
 	case allocator.CodeInsufficientStock:
 		return true
 	}
-	return r.selling() > 1
+	return r.activeShards() > 1
 }
 
 // subscribeLevels keeps the cached levels of the lines' SKUs up to date.
-func (r *core) want(lines []allocator.Line) {
+func (r *core) subscribeLevels(lines []allocator.Line) {
 	for i := range lines {
 		r.levels.Want(lines[i].SKU)
 	}
@@ -111,23 +111,23 @@ func (r *core) want(lines []allocator.Line) {
 
 // ampleStockThreshold is the stock from which requests are spread evenly over the shards. Routing by stock would
 // send them all to the anchor shard, which receives new stock.
-const ample = 10_000
+const ampleStockThreshold = 10_000
 
 // pickShardByStock chooses a shard for a request that any shard may process. The choice is random, weighted by each
 // shard's stock of the cart's scarcest SKU, so that few of the last units need a transfer. It returns false if no
 // levels are cached or stock is ample.
-func (r *reservations) richHome(lines []allocator.Line) (allocator.ShardID, bool) {
+func (r *reservationOps) pickShardByStock(lines []allocator.Line) (allocator.ShardID, bool) {
 	var stocked []levels.ShardStock
-	var need, least allocator.Quantity
+	var need, scarcest allocator.Quantity
 	for i := range lines {
 		all := r.levels.Stocked(lines[i].SKU)
-		if sum := sumStock(all); sum > 0 && (stocked == nil || sum < least) {
+		if sum := sumStock(all); sum > 0 && (stocked == nil || sum < scarcest) {
 			stocked = all
 			need = lines[i].Quantity
-			least = sum
+			scarcest = sum
 		}
 	}
-	if stocked == nil || least >= ample {
+	if stocked == nil || scarcest >= ampleStockThreshold {
 		return 0, false
 	}
 	enough := 0 // The list is sorted, so shards with enough units come first.
@@ -137,11 +137,11 @@ func (r *reservations) richHome(lines []allocator.Line) (allocator.ShardID, bool
 	if enough > 0 {
 		stocked = stocked[:enough]
 	}
-	return draw(stocked, rand.N(sumStock(stocked))), true
+	return shardOwningUnit(stocked, rand.N(sumStock(stocked))), true
 }
 
 // shardOwningUnit numbers the available units of all shards from 0, and returns the shard that has the given unit.
-func draw(stocked []levels.ShardStock, unit allocator.Quantity) allocator.ShardID {
+func shardOwningUnit(stocked []levels.ShardStock, unit allocator.Quantity) allocator.ShardID {
 	for _, s := range stocked {
 		unit -= s.Available
 		if unit < 0 {

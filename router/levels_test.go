@@ -12,53 +12,53 @@ import (
 
 // TestRejectFromLevels checks that the router itself rejects a request without a key or buyer if all shards
 // together have too few units. It must leave all other requests to the shard.
-func TestEdgeRefusesWithoutAShard(t *testing.T) {
+func TestRejectFromLevels(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	levels := newFakeLevels(c)
-	r := c.router(t, levels.use)
-	put(t, r, "a", 3)
-	put(t, r, "b", 100)
+	r := c.router(t, levels.install)
+	mustCreateSKU(t, r, "a", 3)
+	mustCreateSKU(t, r, "b", 100)
 	levels.Want("a")
 	levels.Want("b")
-	many := cart("", api.Line{SKU: "b", Quantity: 1}, api.Line{SKU: "a", Quantity: 2}, api.Line{SKU: "a", Quantity: 2})
-	patient := one("a", 4, "")
-	patient.WaitMS = 1
+	many := cartRequest("", api.Line{SKU: "b", Quantity: 1}, api.Line{SKU: "a", Quantity: 2}, api.Line{SKU: "a", Quantity: 2})
+	waiting := singleRequest("a", 4, "")
+	waiting.WaitMS = 1
 	for name, row := range map[string]struct {
-		req  api.ReserveBatchItem
-		edge bool
+		req        api.ReserveBatchItem
+		fromLevels bool
 	}{
-		"no key, no buyer": {one("a", 4, ""), true},
+		"no key, no buyer": {singleRequest("a", 4, ""), true},
 		"a cart":           {many, true},
-		"a key":            {one("a", 4, "k"), false},
-		"a buyer":          {by("b", one("a", 4, "")), false},
-		"may wait":         {patient, false},
+		"a key":            {singleRequest("a", 4, "k"), false},
+		"a buyer":          {withBuyer("b", singleRequest("a", 4, "")), false},
+		"may wait":         {waiting, false},
 	} {
-		before, refused := c.Commands(), metricValue(r.metrics.edge)
+		before, rejected := c.Commands(), metricValue(r.metrics.levelRejections)
 		_, err := r.Reserve(t.Context(), row.req)
-		var refusal *Refusal
-		if !errors.As(err, &refusal) || refusal.Code != allocator.CodeInsufficientStock || refusal.SKU != "a" || refusal.Requested != 4 || refusal.Available != 3 {
+		var rejection *Refusal
+		if !errors.As(err, &rejection) || rejection.Code != allocator.CodeInsufficientStock || rejection.SKU != "a" || rejection.Requested != 4 || rejection.Available != 3 {
 			t.Errorf("%s: got %v, want CodeInsufficientStock with 4 units of a requested and 3 available", name, err)
 		}
-		if asked := c.Commands() > before; asked == row.edge {
-			t.Errorf("%s: a shard got a command: %v, want %v", name, asked, !row.edge)
+		if asked := c.Commands() > before; asked == row.fromLevels {
+			t.Errorf("%s: a shard got a command: %v, want %v", name, asked, !row.fromLevels)
 		}
-		if edge := metricValue(r.metrics.edge) > refused; edge != row.edge {
-			t.Errorf("%s: the metric counted a rejection from levels: %v, want %v", name, edge, row.edge)
+		if fromLevels := metricValue(r.metrics.levelRejections) > rejected; fromLevels != row.fromLevels {
+			t.Errorf("%s: the metric counted a rejection from levels: %v, want %v", name, fromLevels, row.fromLevels)
 		}
 	}
 	before := c.Commands()
-	out, _ := r.ReserveBatch(t.Context(), []api.ReserveBatchItem{one("a", 4, ""), one("a", 1, "")})
-	if !refusedWith(out[0].Err, allocator.CodeInsufficientStock) || out[1].Err != nil || c.Commands() != before+1 {
+	out, _ := r.ReserveBatch(t.Context(), []api.ReserveBatchItem{singleRequest("a", 4, ""), singleRequest("a", 1, "")})
+	if !isRejectedWith(out[0].Err, allocator.CodeInsufficientStock) || out[1].Err != nil || c.Commands() != before+1 {
 		t.Errorf("the batch returned %v and %v with %d commands, want CodeInsufficientStock and success with 1 command", out[0].Err, out[1].Err, c.Commands()-before)
 	}
 }
 
 // TestLevelsLeaveOtherRejectionsToShard checks that the shard decides whenever another rejection may apply, because
 // insufficient stock has the lowest precedence.
-func TestEdgeLeavesOtherRefusalsToTheShard(t *testing.T) {
+func TestLevelsLeaveOtherRejectionsToShard(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	levels := newFakeLevels(c)
-	r := c.router(t, levels.use, func(r *Router) { r.now = func() time.Time { return time.UnixMilli(int64(c.Now)) } })
+	r := c.router(t, levels.install, func(r *Router) { r.now = func() time.Time { return time.UnixMilli(int64(c.Now)) } })
 	for sku, change := range map[string]func(*api.PatchSKURequest){
 		"limited": func(p *api.PatchSKURequest) { p.MaxPerReservation = 2 },
 		"later":   func(p *api.PatchSKURequest) { p.SaleStartsAt = api.Time(c.Now) + 1000 },
@@ -66,7 +66,7 @@ func TestEdgeLeavesOtherRefusalsToTheShard(t *testing.T) {
 		"short":   func(p *api.PatchSKURequest) { p.MaxTTLSeconds = 60 },
 		"paused":  func(*api.PatchSKURequest) {},
 	} {
-		put(t, r, sku, 0, change)
+		mustCreateSKU(t, r, sku, 0, change)
 		levels.Want(allocator.SKU(sku))
 	}
 	if _, err := r.SetPaused(t.Context(), "paused", true); err != nil {
@@ -76,81 +76,81 @@ func TestEdgeLeavesOtherRefusalsToTheShard(t *testing.T) {
 		"limited": allocator.CodeQuantityLimitExceeded, "later": allocator.CodeSaleNotOpen, "over": allocator.CodeSaleNotOpen,
 		"short": allocator.CodeTTLLimitExceeded, "paused": allocator.CodeSKUPaused,
 	} {
-		req := one(sku, 3, "")
+		req := singleRequest(sku, 3, "")
 		req.TTLSeconds = 120
-		if _, err := r.Reserve(t.Context(), req); !refusedWith(err, want) {
+		if _, err := r.Reserve(t.Context(), req); !isRejectedWith(err, want) {
 			t.Errorf("reserving %s returned %v, want %v", sku, err, want)
 		}
 	}
-	if got := metricValue(r.metrics.edge); got != 0 {
+	if got := metricValue(r.metrics.levelRejections); got != 0 {
 		t.Errorf("%v requests were rejected from levels, want 0", got)
 	}
 	// A cart is left to the shard if one of its SKUs has no fresh levels.
-	put(t, r, "empty", 0)
+	mustCreateSKU(t, r, "empty", 0)
 	levels.Want("empty")
-	if _, err := r.Reserve(t.Context(), cart("", api.Line{SKU: "empty", Quantity: 1}, api.Line{SKU: "nowhere", Quantity: 1})); !refusedWith(err, allocator.CodeSKUNotFound) {
+	if _, err := r.Reserve(t.Context(), cartRequest("", api.Line{SKU: "empty", Quantity: 1}, api.Line{SKU: "nowhere", Quantity: 1})); !isRejectedWith(err, allocator.CodeSKUNotFound) {
 		t.Errorf("a cart with an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }
 
 // TestLevelSubscriptions checks that the router subscribes to levels only for requests that can use them, and only
 // for SKUs that exist.
-func TestLevelsAreWantedForWhatIsSold(t *testing.T) {
+func TestLevelSubscriptions(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	levels := newFakeLevels(c)
-	r := c.router(t, levels.use)
-	put(t, r, "a", 1)
-	put(t, r, "b", 1)
-	_, _ = r.Reserve(t.Context(), one("nowhere", 1, ""))
-	_, _ = r.Reserve(t.Context(), one("b", 1, "key"))
+	r := c.router(t, levels.install)
+	mustCreateSKU(t, r, "a", 1)
+	mustCreateSKU(t, r, "b", 1)
+	_, _ = r.Reserve(t.Context(), singleRequest("nowhere", 1, ""))
+	_, _ = r.Reserve(t.Context(), singleRequest("b", 1, "key"))
 	_, _ = r.Availability(t.Context(), "b", false)
-	if levels.wants("nowhere") != 0 || levels.wants("b") != 0 {
-		t.Errorf("the subscriptions are %v, want none", levels.wanted)
+	if levels.subscriptionCount("nowhere") != 0 || levels.subscriptionCount("b") != 0 {
+		t.Errorf("the subscriptions are %v, want none", levels.subscriptions)
 	}
-	reserve(t, r, one("a", 1, ""))
-	if levels.wants("a") != 1 {
-		t.Errorf("a reservation without a key led to %d subscriptions, want 1", levels.wants("a"))
+	mustReserve(t, r, singleRequest("a", 1, ""))
+	if levels.subscriptionCount("a") != 1 {
+		t.Errorf("a reservation without a key led to %d subscriptions, want 1", levels.subscriptionCount("a"))
 	}
-	_, _ = r.Reserve(t.Context(), one("a", 1, "")) // The router rejects this from levels.
-	if levels.wants("a") != 2 {
-		t.Errorf("after a rejection from levels, there are %d subscriptions, want 2", levels.wants("a"))
+	_, _ = r.Reserve(t.Context(), singleRequest("a", 1, "")) // The router rejects this from levels.
+	if levels.subscriptionCount("a") != 2 {
+		t.Errorf("after a rejection from levels, there are %d subscriptions, want 2", levels.subscriptionCount("a"))
 	}
-	_, _ = r.ReserveBatch(t.Context(), []api.ReserveBatchItem{one("b", 2, "")})
-	if levels.wants("b") != 1 {
-		t.Errorf("a rejection by a shard led to %d subscriptions, want 1", levels.wants("b"))
+	_, _ = r.ReserveBatch(t.Context(), []api.ReserveBatchItem{singleRequest("b", 2, "")})
+	if levels.subscriptionCount("b") != 1 {
+		t.Errorf("a rejection by a shard led to %d subscriptions, want 1", levels.subscriptionCount("b"))
 	}
 }
 
 // TestOneShardSubscribesOnlyWhenSoldOut checks that a single shard needs no levels until stock runs out, because
 // levels can then only serve to reject.
-func TestOneShardNeedsNoLevels(t *testing.T) {
+func TestOneShardSubscribesOnlyWhenSoldOut(t *testing.T) {
 	c := newFakeCluster(t, 1)
 	levels := newFakeLevels(c)
-	r := c.router(t, levels.use)
-	put(t, r, "a", 1)
-	reserve(t, r, one("a", 1, ""))
-	if levels.wants("a") != 0 {
-		t.Errorf("with enough stock, there are %d subscriptions, want 0", levels.wants("a"))
+	r := c.router(t, levels.install)
+	mustCreateSKU(t, r, "a", 1)
+	mustReserve(t, r, singleRequest("a", 1, ""))
+	if levels.subscriptionCount("a") != 0 {
+		t.Errorf("with enough stock, there are %d subscriptions, want 0", levels.subscriptionCount("a"))
 	}
-	if _, err := r.Reserve(t.Context(), one("a", 1, "")); !refusedWith(err, allocator.CodeInsufficientStock) || levels.wants("a") != 1 {
-		t.Errorf("got %v and %d subscriptions, want CodeInsufficientStock and 1", err, levels.wants("a"))
+	if _, err := r.Reserve(t.Context(), singleRequest("a", 1, "")); !isRejectedWith(err, allocator.CodeInsufficientStock) || levels.subscriptionCount("a") != 1 {
+		t.Errorf("got %v and %d subscriptions, want CodeInsufficientStock and 1", err, levels.subscriptionCount("a"))
 	}
 }
 
 // TestPickShardByStock checks that a request goes to a shard with enough units if there is one, with equal
 // probability for each unit.
-func TestRichHome(t *testing.T) {
+func TestPickShardByStock(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	stock := map[allocator.SKU][]levels.ShardStock{
 		"even":   {{Shard: 2, Available: 300}, {Shard: 0, Available: 100}},
-		"ample":  {{Shard: 1, Available: ample}},
+		"ample":  {{Shard: 1, Available: ampleStockThreshold}},
 		"scarce": {{Shard: 3, Available: 2}, {Shard: 1, Available: 1}},
 	}
-	r := c.router(t, func(r *Router) { r.levels = tableLevels{newFakeLevels(c), stock} })
+	r := c.router(t, func(r *Router) { r.levels = fixedLevels{newFakeLevels(c), stock} })
 	count := func(lines ...allocator.Line) map[allocator.ShardID]int {
 		homes := make(map[allocator.ShardID]int)
 		for range 4000 {
-			if shard, ok := r.richHome(lines); ok {
+			if shard, ok := r.pickShardByStock(lines); ok {
 				homes[shard]++
 			}
 		}
@@ -177,31 +177,31 @@ func TestRichHome(t *testing.T) {
 }
 
 // fixedLevels reports a fixed stock per shard.
-type tableLevels struct {
+type fixedLevels struct {
 	*fakeLevels
 	stock map[allocator.SKU][]levels.ShardStock
 }
 
-func (l tableLevels) Stocked(sku allocator.SKU) []levels.ShardStock { return l.stock[sku] }
+func (l fixedLevels) Stocked(sku allocator.SKU) []levels.ShardStock { return l.stock[sku] }
 
 // TestKeyedRequestsIgnoreLevels checks that a key or a buyer determines the home shard, whatever the levels are.
-func TestKeyedHomesStayWhereTheyAre(t *testing.T) {
+func TestKeyedRequestsIgnoreLevels(t *testing.T) {
 	c := newFakeCluster(t, 8)
 	levels := newFakeLevels(c)
-	r := c.router(t, levels.use)
-	put(t, r, "a", 100)
+	r := c.router(t, levels.install)
+	mustCreateSKU(t, r, "a", 100)
 	levels.Want("a")
 	plain := c.router(t)
-	for _, req := range []api.ReserveBatchItem{one("a", 1, "k1"), one("a", 1, "k2"), by("b", one("a", 1, ""))} {
-		with, err := r.reserve(&req)
-		without, _ := plain.reserve(&req)
-		if err != nil || with.Shard != without.Shard || with.want != nil {
+	for _, req := range []api.ReserveBatchItem{singleRequest("a", 1, "k1"), singleRequest("a", 1, "k2"), withBuyer("b", singleRequest("a", 1, ""))} {
+		with, err := r.reserveProposal(&req)
+		without, _ := plain.reserveProposal(&req)
+		if err != nil || with.Shard != without.Shard || with.linesToSubscribe != nil {
 			t.Errorf("%+v goes to shard %d with levels and to %d without (error %v), want the same shard and no subscription", req, with.Shard, without.Shard, err)
 		}
 	}
 	anchor := allocator.Anchor("a", 8) // It has all units.
-	req := one("a", 1, "")
-	if got, err := r.reserve(&req); err != nil || got.Shard != anchor {
+	req := singleRequest("a", 1, "")
+	if got, err := r.reserveProposal(&req); err != nil || got.Shard != anchor {
 		t.Errorf("a request without a key goes to shard %d (error %v), want shard %d, which has the units", got.Shard, err, anchor)
 	}
 }

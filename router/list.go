@@ -13,8 +13,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-func badCursor() error {
-	return invalid(api.FieldError{Parameter: "cursor", Detail: "must be the next_cursor value of a previous page"})
+func invalidCursorError() error {
+	return invalidField(api.FieldError{Parameter: "cursor", Detail: "must be the next_cursor value of a previous page"})
 }
 
 // SKUSelection selects SKUs by prefix and filter. The zero value selects all SKUs.
@@ -25,28 +25,28 @@ type Selection struct {
 
 // SKUs returns up to limit selected SKUs in the order of their names, and the cursor of the next page. The cursor is
 // empty for the first page and after the last. SKUs that are created between two pages may be missing.
-func (r *stock) SKUs(
+func (r *stockOps) SKUs(
 	ctx context.Context, s Selection, cursor string, limit int,
 ) (rows []allocator.SKUSummary, next string, err error) {
 	after, err := decodeCursor(cursor)
 	if err != nil {
 		return nil, "", err
 	}
-	ctx, end, err := r.during(ctx, anyOther)
+	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {
 		return nil, "", err
 	}
-	defer end()
-	m := newMerge(r.core, r.question(s), after, limit)
-	err = InParallel(fillParallel, r.inUse, func(i int) error { return m.fill(ctx, &m.sources[i]) })
+	defer release()
+	m := newSKUListMerger(r.core, r.listRequest(s), after, limit)
+	err = InParallel(maxParallelShardReads, r.anchorShards, func(i int) error { return m.fetchRows(ctx, &m.sources[i]) })
 	more := true
 	for more && err == nil && len(rows) < limit {
-		var some []allocator.SKUSummary
-		some, more, err = m.take(ctx, max(limit-len(rows), min(limit, 100)))
+		var batch []allocator.SKUSummary
+		batch, more, err = m.nextRows(ctx, max(limit-len(rows), min(limit, 100)))
 		if err == nil {
-			some, err = r.confirmed(ctx, &m.ask.Filter, some)
+			batch, err = r.applyFilter(ctx, &m.request.Filter, batch)
 		}
-		rows = append(rows, some...)
+		rows = append(rows, batch...)
 	}
 	if err == nil && (more || len(rows) > limit) {
 		rows, next = rows[:limit], encodeCursor(rows[limit-1].SKU)
@@ -54,7 +54,7 @@ func (r *stock) SKUs(
 	return rows, next, asUnavailable(err)
 }
 
-func (r *stock) question(s Selection) shardrpc.SKUsRequest {
+func (r *stockOps) listRequest(s Selection) shardrpc.SKUsRequest {
 	if (s.With|s.Without)&shardrpc.Opens != 0 {
 		s.Now = allocator.Millis(r.now().UnixMilli())
 	}
@@ -63,7 +63,7 @@ func (r *stock) question(s Selection) shardrpc.SKUsRequest {
 
 // applyFilter removes the rows that do not match a filter. The anchor shards filter too, but nodes of earlier releases
 // ignore filters, and an anchor shard alone cannot tell whether a SKU is sold out.
-func (r *stock) confirmed(
+func (r *stockOps) applyFilter(
 	ctx context.Context, f *shardrpc.Filter, rows []allocator.SKUSummary,
 ) ([]allocator.SKUSummary, error) {
 	rows = slices.DeleteFunc(rows, func(s allocator.SKUSummary) bool {
@@ -91,11 +91,11 @@ func NamesOf(rows []allocator.SKUSummary) []allocator.SKU {
 }
 
 // ForEachSKUPage calls visit for all selected SKUs, in pages of a thousand.
-func (r *stock) EachPage(ctx context.Context, s Selection, take func([]allocator.SKUSummary) error) error {
+func (r *stockOps) EachPage(ctx context.Context, s Selection, visit func([]allocator.SKUSummary) error) error {
 	for cursor := ""; ; {
 		rows, next, err := r.SKUs(ctx, s, cursor, 1000)
 		if err == nil {
-			err = take(rows)
+			err = visit(rows)
 		}
 		cursor = next
 		if err != nil || next == "" {
@@ -106,24 +106,24 @@ func (r *stock) EachPage(ctx context.Context, s Selection, take func([]allocator
 
 // CountSKUs returns the number of selected SKUs. The anchor shards count them if they can, and otherwise the router
 // pages through the list.
-func (r *stock) Total(ctx context.Context, s Selection) (int, error) {
+func (r *stockOps) Total(ctx context.Context, s Selection) (int, error) {
 	var total atomic.Int64
-	if r.knows(format.Facts) != nil || (s.With|s.Without)&shardrpc.SoldOut != 0 {
+	if r.requireFormat(format.Facts) != nil || (s.With|s.Without)&shardrpc.SoldOut != 0 {
 		err := r.EachPage(ctx, s, func(rows []allocator.SKUSummary) error {
 			total.Add(int64(len(rows)))
 			return nil
 		})
 		return int(total.Load()), err
 	}
-	ctx, end, err := r.during(ctx, anyOther)
+	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {
 		return 0, err
 	}
-	defer end()
-	err = InParallel(fillParallel, r.inUse, func(shard int) error {
-		ask := r.question(s)
-		ask.Shard, ask.Count = allocator.ShardID(shard), true
-		a, err := r.dispatch.SKUs(ctx, ask)
+	defer release()
+	err = InParallel(maxParallelShardReads, r.anchorShards, func(shard int) error {
+		request := r.listRequest(s)
+		request.Shard, request.Count = allocator.ShardID(shard), true
+		a, err := r.dispatcher.SKUs(ctx, request)
 		total.Add(int64(a.Count))
 		return err
 	})
@@ -147,53 +147,53 @@ func decodeCursor(cursor string) (allocator.SKU, error) {
 	last := allocator.SKU(text)
 	// Several base64 texts decode to the same bytes. Accept only the canonical one.
 	if err != nil || !ok || !allocator.ValidSKU(last) || encodeCursor(last) != cursor {
-		return "", badCursor()
+		return "", invalidCursorError()
 	}
 	return last, nil
 }
 
 // skuListMerger merges the sorted SKU lists of the anchor shards. The first fetch of each list runs concurrently.
 // After that, only one goroutine uses the merger.
-type merge struct {
-	r       *core
-	ask     shardrpc.SKUsRequest // The template for requests, without Shard and After.
-	sources []source
+type skuListMerger struct {
+	router  *core
+	request shardrpc.SKUsRequest // The template for requests, without Shard and After.
+	sources []anchorList
 }
 
 // anchorList is the read position in the SKU list of one anchor shard.
-type source struct {
-	shard allocator.ShardID
-	rows  []allocator.SKUSummary // The rows that are fetched but not yet returned.
-	after allocator.SKU          // The last SKU that was fetched.
-	end   bool                   // The shard has no SKUs beyond rows.
+type anchorList struct {
+	shard     allocator.ShardID
+	rows      []allocator.SKUSummary // The rows that are fetched but not yet returned.
+	after     allocator.SKU          // The last SKU that was fetched.
+	exhausted bool                   // The shard has no SKUs beyond rows.
 }
 
 // extraRowsPerFetch is added to each shard's share of a page, because SKUs are spread unevenly over the anchor
 // shards.
-const chunkSlack = 8
+const extraRowsPerFetch = 8
 
-func newMerge(r *core, ask shardrpc.SKUsRequest, after allocator.SKU, limit int) *merge {
-	ask.Limit = min(2*limit/r.inUse+chunkSlack, limit+1, shardrpc.MaxSKUsPerRequest)
-	m := &merge{r: r, ask: ask}
-	for shard := range r.inUse {
-		m.sources = append(m.sources, source{shard: allocator.ShardID(shard), after: after})
+func newSKUListMerger(r *core, request shardrpc.SKUsRequest, after allocator.SKU, limit int) *skuListMerger {
+	request.Limit = min(2*limit/r.anchorShards+extraRowsPerFetch, limit+1, shardrpc.MaxSKUsPerRequest)
+	m := &skuListMerger{router: r, request: request}
+	for shard := range r.anchorShards {
+		m.sources = append(m.sources, anchorList{shard: allocator.ShardID(shard), after: after})
 	}
 	return m
 }
 
 // maxParallelShardReads limits how many shards one list or search request reads concurrently.
-const fillParallel = 32
+const maxParallelShardReads = 32
 
 // fetchRows reads the next rows from one anchor shard.
-func (m *merge) fill(ctx context.Context, s *source) error {
-	ask := m.ask
-	ask.Shard, ask.After = s.shard, s.after
-	a, err := m.r.dispatch.SKUs(ctx, ask)
+func (m *skuListMerger) fetchRows(ctx context.Context, s *anchorList) error {
+	request := m.request
+	request.Shard, request.After = s.shard, s.after
+	a, err := m.router.dispatcher.SKUs(ctx, request)
 	if err != nil {
 		return err
 	}
 	rows := a.SKUs
-	s.rows, s.end = rows, len(rows) < ask.Limit
+	s.rows, s.exhausted = rows, len(rows) < request.Limit
 	if len(rows) > 0 {
 		s.after = rows[len(rows)-1].SKU
 	}
@@ -201,26 +201,26 @@ func (m *merge) fill(ctx context.Context, s *source) error {
 }
 
 // nextRows returns the next rows of the merged list, and whether more follow.
-func (m *merge) take(ctx context.Context, limit int) (rows []allocator.SKUSummary, more bool, err error) {
+func (m *skuListMerger) nextRows(ctx context.Context, limit int) (rows []allocator.SKUSummary, more bool, err error) {
 	for len(rows) < limit {
-		s := m.least()
+		s := m.sourceWithFirstSKU()
 		if s == nil {
 			return rows, false, nil
 		}
 		rows = append(rows, s.rows[0])
 		s.rows = s.rows[1:]
-		if len(s.rows) == 0 && !s.end {
-			if err := m.fill(ctx, s); err != nil {
+		if len(s.rows) == 0 && !s.exhausted {
+			if err := m.fetchRows(ctx, s); err != nil {
 				return nil, false, err
 			}
 		}
 	}
-	return rows, m.least() != nil, nil
+	return rows, m.sourceWithFirstSKU() != nil, nil
 }
 
 // sourceWithFirstSKU returns the list whose next SKU sorts first. It returns nil if all lists are empty.
-func (m *merge) least() *source {
-	var best *source
+func (m *skuListMerger) sourceWithFirstSKU() *anchorList {
+	var best *anchorList
 	for i := range m.sources {
 		s := &m.sources[i]
 		if len(s.rows) > 0 && (best == nil || s.rows[0].SKU < best.rows[0].SKU) {

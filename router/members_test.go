@@ -12,48 +12,48 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-func TestChangeOfTheClusterIsRepeated(t *testing.T) {
+func TestClusterChangeIsRetried(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		change := func(members *fakeMembers) error {
 			r := newFakeCluster(t, 1).router(t, func(r *Router) { r.members = members })
 			return r.ChangeCluster(t.Context(), clusterconfig.Change{Op: clusterconfig.Drain, Node: "n1"})
 		}
-		if err := change(&fakeMembers{lose: 2}); err != nil {
+		if err := change(&fakeMembers{resultsToLose: 2}); err != nil {
 			t.Errorf("a change whose result was lost twice returned %v, want nil", err)
 		}
-		refused := clusterconfig.Refuse("no")
-		if err := change(&fakeMembers{lose: 1, refused: refused}); !errors.Is(err, refused) {
+		rejected := clusterconfig.Refuse("no")
+		if err := change(&fakeMembers{resultsToLose: 1, rejection: rejected}); !errors.Is(err, rejected) {
 			t.Errorf("a rejected change returned %v, want the rejection", err)
 		}
-		if _, unknown := errors.AsType[*UnknownOutcome](change(&fakeMembers{lose: 1e9})); !unknown {
+		if _, unknown := errors.AsType[*UnknownOutcome](change(&fakeMembers{resultsToLose: 1e9})); !unknown {
 			t.Error("a change whose results were all lost did not return an *UnknownOutcome")
 		}
 	})
 }
 
 // TestChangeWithoutQuorum checks that a change fails immediately, and is not sent, if shard 0 has no quorum.
-func TestChangeWithoutMajority(t *testing.T) {
+func TestChangeWithoutQuorum(t *testing.T) {
 	c, members := newFakeCluster(t, 4), new(fakeMembers)
 	r := c.router(t, func(r *Router) { r.members = members })
 	c.SetDown("n1", true)
 	c.SetDown("n3", true)
 	for _, err := range []error{r.ChangeCluster(t.Context(), clusterconfig.Change{Op: clusterconfig.Drain, Node: "n1"}), r.Majorities(t.Context())} {
 		gone, _ := errors.AsType[*Unavailable](err)
-		if gone == nil || gone.Shard != 0 || gone.Since.IsZero() || !slices.Equal(gone.Silent, []string{"n1", "n3"}) || members.asked > 0 {
-			t.Errorf("got %+v after %d attempts, want an *Unavailable for shard 0 that names n1 and n3, and no attempt", err, members.asked)
+		if gone == nil || gone.Shard != 0 || gone.Since.IsZero() || !slices.Equal(gone.Silent, []string{"n1", "n3"}) || members.changeCalls > 0 {
+			t.Errorf("got %+v after %d attempts, want an *Unavailable for shard 0 that names n1 and n3, and no attempt", err, members.changeCalls)
 		}
 	}
 }
 
 // TestCheckChangeIsSafe checks that a node is drained, removed or replaced only if the reachable nodes can take
 // over its work. Shards without a quorum must be listed as pending operations.
-func TestSparedNodes(t *testing.T) {
+func TestCheckChangeIsSafe(t *testing.T) {
 	all := []string{"a", "b", "c", "d"}
 	change := func(op clusterconfig.Op) clusterconfig.Change { return clusterconfig.Change{Op: op, Node: "a"} }
 	for name, row := range map[string]struct {
 		down, drained string
 		change        clusterconfig.Change
-		refused       string
+		rejected      string
 		left          int
 	}{
 		"healthy":                      {"", "", change(clusterconfig.Drain), "", 0},
@@ -78,13 +78,13 @@ func TestSparedNodes(t *testing.T) {
 			v.Nodes = append(v.Nodes, api.Node{ID: id, Alive: !strings.Contains(row.down, id)})
 		}
 		for shard := range c.Hosts {
-			leader := heir(c, &api.Cluster{Nodes: v.Nodes}, &api.Shard{Shard: shard})
+			leader := preferredLeader(c, &api.Cluster{Nodes: v.Nodes}, &api.Shard{Shard: shard})
 			v.Shards = append(v.Shards, api.Shard{Shard: shard, Voters: c.Hosts[shard], Leader: &leader})
 		}
-		if err := spared(c, &v, row.change); (err == nil) != (row.refused == "") || err != nil && !strings.Contains(err.Error(), row.refused) {
-			t.Errorf("%s: the check returned %v, want an error with %q (none if empty)", name, err, row.refused)
+		if err := checkChangeIsSafe(c, &v, row.change); (err == nil) != (row.rejected == "") || err != nil && !strings.Contains(err.Error(), row.rejected) {
+			t.Errorf("%s: the check returned %v, want an error with %q (none if empty)", name, err, row.rejected)
 		}
-		if left := operationsOf(c, &v).Operations; len(left) != row.left || row.left > 0 && left[0].Kind != awaited {
+		if left := pendingOperations(c, &v).Operations; len(left) != row.left || row.left > 0 && left[0].Kind != opAwaitNode {
 			t.Errorf("%s: the pending operations are %+v, want %d that await a node", name, left, row.left)
 		}
 	}
@@ -95,25 +95,25 @@ func TestEarlyUpgrade(t *testing.T) {
 	c := &clusterconfig.Cluster{Format: 4}
 	v := api.Cluster{Format: 4, Nodes: []api.Node{{ID: "a", Alive: true, Format: 5}, {ID: "b", Alive: true, Format: 4}, {ID: "c", Format: 5}}}
 	upgrade := clusterconfig.Change{Op: clusterconfig.Upgrade, Format: 5}
-	if err := spared(c, &v, upgrade); err == nil || !strings.Contains(err.Error(), "waiting for b; c, which is unreachable") {
+	if err := checkChangeIsSafe(c, &v, upgrade); err == nil || !strings.Contains(err.Error(), "waiting for b; c, which is unreachable") {
 		t.Errorf("the check returned %v, want an error that names b and c", err)
 	}
 	v.Nodes[1].Format, v.Nodes[2].Alive = 5, true
-	if err := spared(c, &v, upgrade); err != nil {
+	if err := checkChangeIsSafe(c, &v, upgrade); err != nil {
 		t.Errorf("with all nodes upgraded, the check returned %v, want nil", err)
 	}
 }
 
 // TestPreviewRemoval checks that the preview shows which node gets the replicas, and the failure tolerance
 // afterward.
-func TestRemoval(t *testing.T) {
+func TestPreviewRemoval(t *testing.T) {
 	c, leader := &clusterconfig.Cluster{Replicas: 3, Shards: 1, Hosts: [][]string{{"a", "b", "c"}}}, "a"
 	v := api.Cluster{Shards: []api.Shard{{Voters: c.Hosts[0], Leader: &leader}}}
 	for _, id := range []string{"a", "b", "c", "d"} {
 		c.Members = append(c.Members, clusterconfig.Member{ID: shardrpc.NodeID(id)})
 		v.Nodes = append(v.Nodes, api.Node{ID: id, Alive: id != "b"})
 	}
-	left, err := removal(c, v, "b")
+	left, err := previewRemoval(c, v, "b")
 	var moves []string
 	for _, o := range left.Operations {
 		moves = append(moves, o.Kind+" "+o.Node)
@@ -122,8 +122,8 @@ func TestRemoval(t *testing.T) {
 		t.Errorf("the preview returned the error %v and the steps %v in %+v, want d to replace b with a failure tolerance of 1", err, moves, left)
 	}
 	c.Members = c.Members[:3]
-	_, err = removal(c, v, "b")
-	if refused, _ := errors.AsType[*clusterconfig.RefusedError](err); refused == nil {
+	_, err = previewRemoval(c, v, "b")
+	if rejected, _ := errors.AsType[*clusterconfig.RefusedError](err); rejected == nil {
 		t.Errorf("removing one of the last three nodes returned %v, want a rejection", err)
 	}
 }

@@ -4,13 +4,13 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // Metrics holds the Prometheus metrics of a router.
 type Metrics struct {
-	inFlight prometheus.Gauge
-	rounds   prometheus.Counter
+	inFlight  prometheus.Gauge
+	cutRounds prometheus.Counter
 
-	waiting   prometheus.Gauge
-	edge      prometheus.Counter
-	abandoned prometheus.Counter
-	replays   prometheus.Counter
+	waiting               prometheus.Gauge
+	levelRejections       prometheus.Counter
+	abandonedReservations prometheus.Counter
+	replays               prometheus.Counter
 }
 
 // NewMetrics creates the metrics and registers them with r. It panics if they are already registered.
@@ -20,7 +20,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Name: "stockade_router_requests_in_flight",
 			Help: "Requests in progress that do not set wait_ms. Each batch item counts as one request.",
 		}),
-		rounds: prometheus.NewCounter(prometheus.CounterOpts{
+		cutRounds: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_cut_rounds_total",
 			Help: "Queries that the router sent to all shards to read stock levels, for example for GET /v1/skus/{sku}. If units move between shards during a query, the router may repeat it. Each repeat counts.",
 		}),
@@ -28,11 +28,11 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Name: "stockade_router_requests_waiting",
 			Help: "Requests in progress that are allowed to wait for stock (`wait_ms`). For the number that are actually waiting, use stockade_shard_parked_requests.",
 		}),
-		edge: prometheus.NewCounter(prometheus.CounterOpts{
+		levelRejections: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_edge_refusals_total",
 			Help: "Out-of-stock responses that the router served from its stock level cache. The router does this only for requests that have no idempotency key and no buyer ID.",
 		}),
-		abandoned: prometheus.NewCounter(prometheus.CounterOpts{
+		abandonedReservations: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_abandoned_reservations_total",
 			Help: "Reservations that the router canceled because the client disconnected before the response. The router does this only for requests without an idempotency key, because a client with a key can retry.",
 		}),
@@ -41,6 +41,6 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Help: "Requests that returned the stored result for their idempotency key.",
 		}),
 	}
-	r.MustRegister(m.inFlight, m.rounds, m.waiting, m.edge, m.abandoned, m.replays)
+	r.MustRegister(m.inFlight, m.cutRounds, m.waiting, m.levelRejections, m.abandonedReservations, m.replays)
 	return m
 }

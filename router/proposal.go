@@ -14,18 +14,18 @@ import (
 // proposal tracks a command from its submission to a shard until the request is complete.
 type proposal struct {
 	shardrpc.Proposal
-	wait time.Duration // How long the request may wait for units.
-	cart bool          // The reserve request used the lines field instead of sku and quantity.
+	maxWait        time.Duration // How long the request may wait for units.
+	usesLinesField bool          // The reserve request used the lines field instead of sku and quantity.
 	// The lines whose levels can route later requests. It is set only if any shard may process the request.
-	want []allocator.Line
+	linesToSubscribe []allocator.Line
 
-	choice *choice                // It is nil unless the cart has flexible lines or bundles.
-	may    func(sku string) error // See WithComponentCheck. If it is nil, all SKUs are allowed.
+	search         *cartSearch            // It is nil unless the cart has flexible lines or bundles.
+	checkSKUAccess func(sku string) error // See WithComponentCheck. If it is nil, all SKUs are allowed.
 
-	r      *core
-	places places                        // They are released when the request completes.
-	done   func(allocator.Result, error) // The goroutine that sets finished calls it.
-	over   atomic.Bool                   // The request has its result, or its client has disconnected.
+	router   *core
+	permits  permits                       // They are released when the request completes.
+	done     func(allocator.Result, error) // The goroutine that sets finished calls it.
+	finished atomic.Bool                   // The request has its result, or its client has disconnected.
 }
 
 // Pending is a handle for a request that awaits its shard's response. The zero value is a request that has already
@@ -36,8 +36,8 @@ type Pending struct{ proposal *proposal }
 // attempt is sent, because the client may learn the outcome through another router. Abandon does nothing if the
 // request has ended.
 func (pending Pending) Abandon() {
-	if p := pending.proposal; p != nil && p.over.CompareAndSwap(false, true) {
-		p.end(allocator.Result{}, &UnknownOutcome{Shard: p.Shard, Reason: shardrpc.ReasonDeadline})
+	if p := pending.proposal; p != nil && p.finished.CompareAndSwap(false, true) {
+		p.complete(allocator.Result{}, &UnknownOutcome{Shard: p.Shard, Reason: shardrpc.ReasonDeadline})
 	}
 }
 
@@ -50,35 +50,35 @@ func (pending Pending) AbandonIfCanceled(ctx context.Context) {
 }
 
 // commandBufferSize is an initial buffer size that fits most encoded commands.
-const commandRoom = 256
+const commandBufferSize = 256
 
-func encode(command allocator.Command) []byte {
-	return command.AppendTo(make([]byte, 0, commandRoom))
+func encodeCommand(command allocator.Command) []byte {
+	return command.AppendTo(make([]byte, 0, commandBufferSize))
 }
 
 func newProposal(shard allocator.ShardID, command allocator.Command) *proposal {
-	return &proposal{Proposal: shardrpc.Proposal{Shard: shard, Command: encode(command)}}
+	return &proposal{Proposal: shardrpc.Proposal{Shard: shard, Command: encodeCommand(command)}}
 }
 
 // submit admits a proposal and sends it. It calls done exactly once, on any goroutine, possibly before it returns.
 // done must not block. The proposal gets the deadline of ctx. If ctx is canceled later, the caller must abandon the
 // request.
-func (r *core) ask(ctx context.Context, of rank, p *proposal, done func(allocator.Result, error)) Pending {
-	p.places.add(p.wait)
-	if err := r.enter(ctx, of, p.places); err != nil {
+func (r *core) submit(ctx context.Context, prio priority, p *proposal, done func(allocator.Result, error)) Pending {
+	p.permits.addRequest(p.maxWait)
+	if err := r.acquirePermits(ctx, prio, p.permits); err != nil {
 		done(allocator.Result{}, err)
 		return Pending{}
 	}
 	p.prepare(ctx, r, done)
-	r.dispatch.Propose(&p.Proposal)
+	r.dispatcher.Propose(&p.Proposal)
 	return Pending{p}
 }
 
-// askAndWait admits a proposal, sends it and waits for its result. It returns an unknown outcome at once if ctx is
+// submitAndWait admits a proposal, sends it and waits for its result. It returns an unknown outcome at once if ctx is
 // canceled.
-func (r *core) askAndWait(ctx context.Context, of rank, p *proposal) (allocator.Result, error) {
+func (r *core) submitAndWait(ctx context.Context, prio priority, p *proposal) (allocator.Result, error) {
 	ended := make(chan Outcome, 1)
-	pending := r.ask(ctx, of, p, func(res allocator.Result, err error) { ended <- Outcome{res, err} })
+	pending := r.submit(ctx, prio, p, func(res allocator.Result, err error) { ended <- Outcome{res, err} })
 	stop := context.AfterFunc(ctx, func() { pending.AbandonIfCanceled(ctx) })
 	defer stop()
 	outcome := <-ended
@@ -87,72 +87,72 @@ func (r *core) askAndWait(ctx context.Context, of rank, p *proposal) (allocator.
 
 // prepare sets the deadline and the callbacks of an admitted proposal. The caller must then send it.
 func (p *proposal) prepare(ctx context.Context, r *core, done func(allocator.Result, error)) {
-	p.r, p.done = r, done
-	p.may, _ = ctx.Value(partsKey{}).(func(string) error)
-	p.Abandoned = &p.over
-	p.Done = p.answered
+	p.router, p.done = r, done
+	p.checkSKUAccess, _ = ctx.Value(componentCheckKey{}).(func(string) error)
+	p.Abandoned = &p.finished
+	p.Done = p.onResponse
 	p.Span = trace.From(ctx)
-	p.Deadline, p.WaitUntil = times(ctx, time.Now(), p.wait)
-	if p.choice != nil {
+	p.Deadline, p.WaitUntil = proposalDeadlines(ctx, time.Now(), p.maxWait)
+	if p.search != nil {
 		// A cart search waits only after it has tried all candidates.
-		p.choice.until = p.WaitUntil
+		p.search.waitUntil = p.WaitUntil
 		p.WaitUntil = time.Time{}
 	}
-	if p.wait > 0 {
-		r.waiting.open.Add(1)
+	if p.maxWait > 0 {
+		r.waiting.proposals.Add(1)
 	}
 }
 
 // onResponse handles a shard's response. It either sends another attempt or completes the request.
-func (p *proposal) answered(resp shardrpc.Response) {
-	if p.goesOn(resp) {
+func (p *proposal) onResponse(resp shardrpc.Response) {
+	if p.retryCart(resp) {
 		return
 	}
-	if !p.closes() {
+	if !p.claimCompletion() {
 		if p.Unkeyed {
-			p.r.giveBack(resp)
+			p.router.cancelAbandoned(resp)
 		}
 		return
 	}
-	res, err := decided(resp)
+	res, err := decodeResponse(resp)
 	if res.Code == allocator.CodeKeyReused {
-		p.differs(err)
+		p.explainKeyReuse(err)
 	}
-	if p.choice != nil {
-		p.choice.explain(err)
+	if p.search != nil {
+		p.search.explainRejection(err)
 	}
-	if p.r.helped(res.Code) {
-		p.r.want(p.want)
+	if p.router.levelsWouldHelp(res.Code) {
+		p.router.subscribeLevels(p.linesToSubscribe)
 	}
 	if res.Replayed {
-		p.r.metrics.replays.Inc()
+		p.router.metrics.replays.Inc()
 	}
-	p.end(res, err)
+	p.complete(res, err)
 }
 
 // claimCompletion marks the request as finished. It returns false if the client has already abandoned it.
 // Otherwise, the caller must call complete.
-func (p *proposal) closes() bool {
-	if p.wait > 0 {
-		p.r.waiting.open.Add(-1)
+func (p *proposal) claimCompletion() bool {
+	if p.maxWait > 0 {
+		p.router.waiting.proposals.Add(-1)
 	}
-	return p.over.CompareAndSwap(false, true)
+	return p.finished.CompareAndSwap(false, true)
 }
 
 // fail completes the request with an error that did not come from the shard's response.
-func (p *proposal) fails(err error) {
-	if p.closes() {
-		p.end(allocator.Result{}, err)
+func (p *proposal) fail(err error) {
+	if p.claimCompletion() {
+		p.complete(allocator.Result{}, err)
 	}
 }
 
 // complete releases the request's permits and passes the result to its callback.
-func (p *proposal) end(res allocator.Result, err error) {
-	p.r.leave(p.places)
+func (p *proposal) complete(res allocator.Result, err error) {
+	p.router.releasePermits(p.permits)
 	p.done(res, err)
 }
 
 // propose applies a command and waits for its result.
 func (r *core) propose(ctx context.Context, shard allocator.ShardID, command allocator.Command) (allocator.Result, error) {
-	return r.askAndWait(ctx, anyOther, newProposal(shard, command))
+	return r.submitAndWait(ctx, priorityHighest, newProposal(shard, command))
 }

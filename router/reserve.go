@@ -16,7 +16,7 @@ import (
 )
 
 // reservationOps implements the operations that create reservations and act on them.
-type reservations struct{ *core }
+type reservationOps struct{ *core }
 
 // BatchOutcome is the outcome of one item of a batch. Err is the error that the item would get as a single request.
 type Outcome struct {
@@ -25,24 +25,24 @@ type Outcome struct {
 }
 
 // ReserveAsync reserves units. It can be rejected with any of the reservation codes of package allocator.
-func (r *reservations) ReserveAsync(ctx context.Context, req *api.ReserveBatchItem, done func(allocator.Result, error)) Pending {
-	p, err := r.reserve(req)
+func (r *reservationOps) ReserveAsync(ctx context.Context, req *api.ReserveBatchItem, done func(allocator.Result, error)) Pending {
+	p, err := r.reserveProposal(req)
 	if err != nil {
 		done(allocator.Result{}, err)
 		return Pending{}
 	}
-	p.places.addLines(req)
-	return r.ask(ctx, aReservation, p, done)
+	p.permits.addCartLines(req)
+	return r.submit(ctx, priorityReservation, p, done)
 }
 
 // reserveProposal encodes a reserve request and chooses its home shard. It returns an *Invalid, an *Unavailable if
 // the request needs a newer format, or a *Rejection that the router can decide by itself.
-func (r *reservations) reserve(req *api.ReserveBatchItem) (*proposal, error) {
-	asked := req.Lines
+func (r *reservationOps) reserveProposal(req *api.ReserveBatchItem) (*proposal, error) {
+	requested := req.Lines
 	if req.AtLeast != 0 {
-		asked = []api.Line{{SKU: req.SKU, Quantity: req.Quantity, AtLeast: req.AtLeast}}
+		requested = []api.Line{{SKU: req.SKU, Quantity: req.Quantity, AtLeast: req.AtLeast}}
 	}
-	lines, choice, err := r.cart(asked)
+	lines, search, err := r.parseCart(requested)
 	if err != nil {
 		return nil, err
 	}
@@ -55,32 +55,32 @@ func (r *reservations) reserve(req *api.ReserveBatchItem) (*proposal, error) {
 		Reference: req.Reference,
 		Lines:     lines,
 	}
-	if choice != nil {
-		cmd.Choice, cmd.InStock = true, choice.there(lines)
+	if search != nil {
+		cmd.Choice, cmd.InStock = true, search.inStockMask(lines)
 	}
-	p := &proposal{wait: time.Duration(req.WaitMS) * time.Millisecond, cart: len(req.Lines) > 0, choice: choice}
+	p := &proposal{maxWait: time.Duration(req.WaitMS) * time.Millisecond, usesLinesField: len(req.Lines) > 0, search: search}
 	p.Unkeyed = req.IdempotencyKey == ""
 	if p.Unkeyed && req.BuyerID == "" { // Any shard may process the request.
-		if p.wait == 0 && choice == nil {
-			if err := r.refuseByLevels(&cmd); err != nil {
+		if p.maxWait == 0 && search == nil {
+			if err := r.rejectFromLevels(&cmd); err != nil {
 				return nil, err
 			}
 		}
-		p.want = slices.Clone(lines)
+		p.linesToSubscribe = slices.Clone(lines)
 	}
-	cmd.Key = r.hash.key(domainIdempotency, req.BuyerID, req.IdempotencyKey)
+	cmd.Key = r.hasher.commandKey(domainIdempotency, req.BuyerID, req.IdempotencyKey)
 	cmd.KeyTime = keyTime(req.IdempotencyKey)
-	if err := r.redeem(&cmd, req.IdempotencyKey); err != nil {
+	if err := r.applyPurchaseToken(&cmd, req.IdempotencyKey); err != nil {
 		return nil, err
 	}
-	cmd.Buyer = r.hash.buyer(req.BuyerID)
+	cmd.Buyer = r.hasher.buyerHash(req.BuyerID)
 	// Append any further field at the end, and only when it is set. A retry must keep its fingerprint across an
 	// upgrade.
-	cmd.Body = r.hash.fingerprint(newBody(domainIdempotency).
-		text(cmd.BuyerID).text(cmd.Reference).number(int64(cmd.TTL)).lines(cmd.Lines).choice(choice))
-	p.Shard = r.home(req, &cmd)
-	var room [commandRoom]byte
-	p.Command = bytes.Clone(cmd.AppendTo(room[:0]))
+	cmd.Body = r.hasher.fingerprint(newBody(domainIdempotency).
+		text(cmd.BuyerID).text(cmd.Reference).number(int64(cmd.TTL)).lines(cmd.Lines).flexibleLines(search))
+	p.Shard = r.chooseHomeShard(req, &cmd)
+	var buf [commandBufferSize]byte
+	p.Command = bytes.Clone(cmd.AppendTo(buf[:0]))
 	return p, nil
 }
 
@@ -88,59 +88,59 @@ func (r *reservations) reserve(req *api.ReserveBatchItem) (*proposal, error) {
 // purchases of a buyer reach one shard. Without a buyer, the key determines it, so that retries reach one shard.
 // Without either, a shard that has the units is preferred. After a split, the command's random key is then adjusted
 // to map to that shard.
-func (r *reservations) home(req *api.ReserveBatchItem, cmd *allocator.Reserve) allocator.ShardID {
+func (r *reservationOps) chooseHomeShard(req *api.ReserveBatchItem, cmd *allocator.Reserve) allocator.ShardID {
 	if key := cmp.Or(req.BuyerID, req.IdempotencyKey); key != "" {
-		return r.homeOf(key, cmd.Key, cmd.Buyer)
+		return r.homeShardOf(key, cmd.Key, cmd.Buyer)
 	}
-	if shard, ok := r.richHome(cmd.Lines); ok {
+	if shard, ok := r.pickShardByStock(cmd.Lines); ok {
 		if r.isSplit() {
-			cmd.Key = allocator.KeyAt(cmd.Key, shard, r.selling())
+			cmd.Key = allocator.KeyAt(cmd.Key, shard, r.activeShards())
 		}
 		return shard
 	}
-	return r.homeOf(string(cmd.Key[:]), cmd.Key, cmd.Buyer)
+	return r.homeShardOf(string(cmd.Key[:]), cmd.Key, cmd.Buyer)
 }
 
 // isSplit reports whether more shards are active than when the cluster was created.
-func (r *core) isSplit() bool { return r.selling() != r.inUse }
+func (r *core) isSplit() bool { return r.activeShards() != r.anchorShards }
 
 // homeShardOf returns the home shard of a buyer, or of a key if there is no buyer. routingKey is that buyer ID or
 // key as the client sent it. After a split, the home depends only on the hashes key and buyer, because shards must
 // be able to compute it from a command.
-func (r *core) homeOf(text string, key allocator.Key, buyer allocator.Buyer) allocator.ShardID {
+func (r *core) homeShardOf(routingKey string, key allocator.Key, buyer allocator.Buyer) allocator.ShardID {
 	if r.isSplit() {
-		return allocator.Home(key, buyer, r.selling())
+		return allocator.Home(key, buyer, r.activeShards())
 	}
-	return r.hash.home(text, r.inUse)
+	return r.hasher.homeShard(routingKey, r.anchorShards)
 }
 
 // Reservation reads a reservation linearizably. It can be rejected with CodeReservationNotFound.
-func (r *reservations) Reservation(ctx context.Context, id string) (res allocator.Reservation, err error) {
-	return r.read(ctx, id, false)
+func (r *reservationOps) Reservation(ctx context.Context, id string) (res allocator.Reservation, err error) {
+	return r.readReservation(ctx, id, false)
 }
 
 // ReservationOrReceipt is like Reservation, but also finds a confirmed reservation after its retention period. The
 // receipt that remains then has little more than the lines.
-func (r *reservations) Sale(ctx context.Context, id string) (res allocator.Reservation, err error) {
-	return r.read(ctx, id, true)
+func (r *reservationOps) Sale(ctx context.Context, id string) (res allocator.Reservation, err error) {
+	return r.readReservation(ctx, id, true)
 }
 
-func (r *reservations) read(ctx context.Context, id string, late bool) (res allocator.Reservation, err error) {
-	at, err := r.parseID(id)
+func (r *reservationOps) readReservation(ctx context.Context, id string, includeReceipt bool) (res allocator.Reservation, err error) {
+	parsedID, err := r.parseID(id)
 	if err != nil {
 		return res, err
 	}
-	ctx, end, err := r.during(ctx, aRead)
+	ctx, release, err := r.admitBlocking(ctx, priorityRead)
 	if err != nil {
 		return res, err
 	}
-	defer end()
-	res, found, err := r.dispatch.Reservation(ctx, shardrpc.ReservationRequest{ID: at, Late: late})
+	defer release()
+	res, found, err := r.dispatcher.Reservation(ctx, shardrpc.ReservationRequest{ID: parsedID, Late: includeReceipt})
 	if err == nil && !found {
 		err = &Refusal{Code: allocator.CodeReservationNotFound}
 	}
 	if err == nil {
-		r.findPlace(ctx, &res)
+		r.fillWaitlistPosition(ctx, &res)
 	}
 	return res, asUnavailable(err)
 }
@@ -148,11 +148,11 @@ func (r *reservations) read(ctx context.Context, id string, late bool) (res allo
 // parseID parses a reservation ID. It returns an UnknownID if the text or its checksum is invalid, and a *Rejection
 // if the ID names a shard that does not exist.
 func (r *core) parseID(text string) (allocator.ReservationID, error) {
-	id, err := r.ids.Parse(text)
+	id, err := r.idMark.Parse(text)
 	switch {
 	case err != nil:
 		return id, UnknownID(text)
-	case int(id.Shard) >= r.shards:
+	case int(id.Shard) >= r.shardCount:
 		return id, &Refusal{Code: allocator.CodeReservationNotFound}
 	}
 	return id, nil
@@ -193,11 +193,11 @@ func Document(ids allocator.IDMark, r *allocator.Reservation) api.Reservation {
 
 // parseCart converts the lines of a request to the lines of its first attempt. It also returns a cart search if any
 // line is flexible.
-func (r *core) cart(lines []api.Line) ([]allocator.Line, *choice, error) {
+func (r *core) parseCart(lines []api.Line) ([]allocator.Line, *cartSearch, error) {
 	if len(lines) > 0 && !slices.ContainsFunc(lines, func(l api.Line) bool { return l.Quantity > 0 }) {
-		return nil, nil, invalid(api.FieldAt("/lines", "must have at least one line with a quantity above 0"))
+		return nil, nil, invalidField(api.FieldAt("/lines", "must have at least one line with a quantity above 0"))
 	}
-	c, err := choiceOf(lines)
+	c, err := cartSearchFor(lines)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -205,11 +205,11 @@ func (r *core) cart(lines []api.Line) ([]allocator.Line, *choice, error) {
 		merged, err := mergeLines(lines)
 		return merged, nil, err
 	}
-	if err := r.upgraded(); err != nil {
+	if err := r.requireFormat4(); err != nil {
 		return nil, nil, err
 	}
-	c.inStock = r.knows(format.Facts) == nil
-	merged, err := c.lines()
+	c.supportsInStockMask = r.requireFormat(format.Facts) == nil
+	merged, err := c.commandLines()
 	return merged, c, err
 }
 
@@ -229,7 +229,7 @@ func mergeLines(lines []api.Line) ([]allocator.Line, error) {
 		}
 		merged[at].Quantity += allocator.Quantity(l.Quantity)
 		if merged[at].Quantity > allocator.MaxQuantity {
-			return nil, invalid(api.FieldAt("/lines", fmt.Sprintf("must have at most %d units of SKU %s in total", allocator.MaxQuantity, l.SKU)))
+			return nil, invalidField(api.FieldAt("/lines", fmt.Sprintf("must have at most %d units of SKU %s in total", allocator.MaxQuantity, l.SKU)))
 		}
 	}
 	return merged, nil

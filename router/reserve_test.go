@@ -19,7 +19,7 @@ import (
 )
 
 // isRejectedWith reports whether err is a rejection with the given code.
-func refusedWith(err error, code allocator.Code) bool {
+func isRejectedWith(err error, code allocator.Code) bool {
 	var r *Refusal
 	return errors.As(err, &r) && r.Code == code
 }
@@ -27,9 +27,9 @@ func refusedWith(err error, code allocator.Code) bool {
 func TestReserve(t *testing.T) {
 	c := newFakeCluster(t, 8)
 	r := c.router(t)
-	put(t, r, "a", 100)
-	put(t, r, "b", 100)
-	got := reserve(t, r, api.ReserveBatchItem{IdempotencyKey: "k", ReserveRequest: api.ReserveRequest{
+	mustCreateSKU(t, r, "a", 100)
+	mustCreateSKU(t, r, "b", 100)
+	got := mustReserve(t, r, api.ReserveBatchItem{IdempotencyKey: "k", ReserveRequest: api.ReserveRequest{
 		BuyerID: "buyer", Reference: "ref", TTLSeconds: 60, Lines: []api.Line{{SKU: "b", Quantity: 2}, {SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 3}},
 	}})
 	res := got.Reservation
@@ -49,38 +49,38 @@ func TestReserve(t *testing.T) {
 func TestSameKeyThroughTwoRouters(t *testing.T) {
 	c := newFakeCluster(t, 8)
 	r1, r2 := c.router(t), c.router(t)
-	put(t, r1, "a", 100)
-	first := reserve(t, r1, one("a", 1, "k"))
-	second := reserve(t, r2, one("a", 1, "k"))
+	mustCreateSKU(t, r1, "a", 100)
+	first := mustReserve(t, r1, singleRequest("a", 1, "k"))
+	second := mustReserve(t, r2, singleRequest("a", 1, "k"))
 	if first.Replayed || !second.Replayed || first.Reservation.ID != second.Reservation.ID || c.Reserved("a") != 1 {
 		t.Errorf("the routers returned %+v and %+v, want one reservation and its replay", first, second)
 	}
-	if _, err := r2.Reserve(t.Context(), one("a", 2, "k")); !refusedWith(err, allocator.CodeKeyReused) {
+	if _, err := r2.Reserve(t.Context(), singleRequest("a", 2, "k")); !isRejectedWith(err, allocator.CodeKeyReused) {
 		t.Errorf("a different request with the same key returned %v, want CodeKeyReused", err)
 	}
-	other := one("a", 1, "k")
+	other := singleRequest("a", 1, "k")
 	other.BuyerID = "somebody"
-	if got := reserve(t, r2, other); got.Replayed {
+	if got := mustReserve(t, r2, other); got.Replayed {
 		t.Error("a buyer's request replayed a request without a buyer, want keys to be scoped to the buyer")
 	}
-	if a, b := reserve(t, r1, one("a", 1, "")), reserve(t, r1, one("a", 1, "")); a.Reservation.ID == b.Reservation.ID {
+	if a, b := mustReserve(t, r1, singleRequest("a", 1, "")), mustReserve(t, r1, singleRequest("a", 1, "")); a.Reservation.ID == b.Reservation.ID {
 		t.Error("two requests without keys got the same reservation, want two")
 	}
 }
 
-func TestPurchasesOfABuyerMeet(t *testing.T) {
+func TestBuyerLimitAcrossShards(t *testing.T) {
 	c := newFakeCluster(t, 16)
 	r := c.router(t)
-	put(t, r, "a", 100, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 3 })
+	mustCreateSKU(t, r, "a", 100, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 3 })
 	var taken int
 	for i := range 10 {
-		req := one("a", 1, fmt.Sprint("k", i))
+		req := singleRequest("a", 1, fmt.Sprint("k", i))
 		req.BuyerID = "greedy"
 		_, err := r.Reserve(t.Context(), req)
 		switch {
 		case err == nil:
 			taken++
-		case !refusedWith(err, allocator.CodeBuyerLimitExceeded):
+		case !isRejectedWith(err, allocator.CodeBuyerLimitExceeded):
 			t.Fatal(err)
 		}
 	}
@@ -89,35 +89,35 @@ func TestPurchasesOfABuyerMeet(t *testing.T) {
 	}
 }
 
-func TestOldKeysAreRefused(t *testing.T) {
+func TestOldKeysAreRejected(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
-	put(t, r, "a", 100)
+	mustCreateSKU(t, r, "a", 100)
 	old := fmt.Sprintf("%012x", int64(c.Now)-3600_000)
-	_, err := r.Reserve(t.Context(), one("a", 1, old[:8]+"-"+old[8:]+"-7abc-8def-0123456789ab"))
-	if !refusedWith(err, allocator.CodeKeyExpired) {
+	_, err := r.Reserve(t.Context(), singleRequest("a", 1, old[:8]+"-"+old[8:]+"-7abc-8def-0123456789ab"))
+	if !isRejectedWith(err, allocator.CodeKeyExpired) {
 		t.Errorf("a key that is an hour old returned %v, want CodeKeyExpired", err)
 	}
 }
 
-func TestRefusalsExplainThemselves(t *testing.T) {
+func TestRejectionDetails(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
-	put(t, r, "a", 3)
-	_, err := r.Reserve(t.Context(), one("a", 5, "k"))
-	var refusal *Refusal
-	if !errors.As(err, &refusal) || refusal.Code != allocator.CodeInsufficientStock || refusal.SKU != "a" ||
-		refusal.Requested != 5 || refusal.Available != 3 {
+	mustCreateSKU(t, r, "a", 3)
+	_, err := r.Reserve(t.Context(), singleRequest("a", 5, "k"))
+	var rejection *Refusal
+	if !errors.As(err, &rejection) || rejection.Code != allocator.CodeInsufficientStock || rejection.SKU != "a" ||
+		rejection.Requested != 5 || rejection.Available != 3 {
 		t.Errorf("Reserve returned %+v, want CodeInsufficientStock with 5 units of a requested and 3 available", err)
 	}
-	if _, err := r.Reserve(t.Context(), one("nothing", 1, "k")); !refusedWith(err, allocator.CodeSKUNotFound) {
+	if _, err := r.Reserve(t.Context(), singleRequest("nothing", 1, "k")); !isRejectedWith(err, allocator.CodeSKUNotFound) {
 		t.Errorf("reserving an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }
 
 // TestUnknownOutcomesAreRetried checks that the router retries with the same command, so that units are reserved
 // once whether or not the first attempt was applied.
-func TestUnknownOutcomesAreAskedAgain(t *testing.T) {
+func TestUnknownOutcomesAreRetried(t *testing.T) {
 	for name, faults := range map[string][]fakeshards.Fault{
 		"response lost": {fakeshards.LostAnswer},
 		"request lost":  {fakeshards.LostRequest},
@@ -125,10 +125,10 @@ func TestUnknownOutcomesAreAskedAgain(t *testing.T) {
 	} {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
-		put(t, r, "a", 10)
+		mustCreateSKU(t, r, "a", 10)
 		c.Misbehave(fakeshards.Sequence(faults...))
 		for _, key := range []string{"k", ""} {
-			reserve(t, r, one("a", 1, key))
+			mustReserve(t, r, singleRequest("a", 1, key))
 		}
 		if got := c.Reserved("a"); got != 2 {
 			t.Errorf("%s: %d units are reserved for two requests, want 2", name, got)
@@ -136,11 +136,11 @@ func TestUnknownOutcomesAreAskedAgain(t *testing.T) {
 	}
 }
 
-func TestAdministrationActsOnceWithoutAKey(t *testing.T) {
+func TestUnkeyedAdminWritesApplyOnce(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
 	c.Misbehave(fakeshards.Sequence(fakeshards.LostAnswer))
-	put(t, r, "a", 10)
+	mustCreateSKU(t, r, "a", 10)
 	c.Misbehave(fakeshards.Sequence(fakeshards.LostAnswer))
 	if _, err := r.Restock(t.Context(), "a", "", &api.RestockRequest{Quantity: 5}); err != nil {
 		t.Fatal(err)
@@ -154,16 +154,16 @@ func TestAdministrationActsOnceWithoutAKey(t *testing.T) {
 	}
 }
 
-func TestUnknownIsSaid(t *testing.T) {
+func TestUnknownOutcomeIsReported(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
-		put(t, r, "a", 10)
+		mustCreateSKU(t, r, "a", 10)
 		c.Misbehave(fakeshards.Always(fakeshards.LostRequest))
 		began := time.Now()
-		_, err := r.Reserve(t.Context(), one("a", 1, "k"))
+		_, err := r.Reserve(t.Context(), singleRequest("a", 1, "k"))
 		var unknown *UnknownOutcome
-		if !errors.As(err, &unknown) || unknown.Shard != r.hash.home("k", 4) || unknown.Reason != shardrpc.ReasonLeadershipLost {
+		if !errors.As(err, &unknown) || unknown.Shard != r.hasher.homeShard("k", 4) || unknown.Reason != shardrpc.ReasonLeadershipLost {
 			t.Errorf("Reserve returned %v, want an *UnknownOutcome for the home shard with ReasonLeadershipLost", err)
 		}
 		if d := time.Since(began); d < shardrpc.DefaultTimeout || d > shardrpc.DefaultTimeout+50*time.Millisecond {
@@ -172,17 +172,17 @@ func TestUnknownIsSaid(t *testing.T) {
 	})
 }
 
-func TestNoLeaderIsSaidWithinTheDeadline(t *testing.T) {
+func TestMissingLeaderIsReportedByDeadline(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
-		put(t, r, "a", 10)
-		home := r.hash.home("k", 3)
+		mustCreateSKU(t, r, "a", 10)
+		home := r.hasher.homeShard("k", 3)
 		c.SetDown(c.Leader(home), true)
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		defer cancel()
 		began := time.Now()
-		_, err := r.Reserve(ctx, one("a", 1, "k"))
+		_, err := r.Reserve(ctx, singleRequest("a", 1, "k"))
 		var u *Unavailable
 		if !errors.As(err, &u) || u.Shard != home || !u.Since.Equal(began) || u.Local {
 			t.Errorf("Reserve returned %+v, want an *Unavailable for the home shard with the start of the outage", err)
@@ -191,36 +191,36 @@ func TestNoLeaderIsSaidWithinTheDeadline(t *testing.T) {
 			t.Errorf("Reserve took %v, want at most 320ms", d)
 		}
 		c.SetDown(c.Leader(home), false)
-		if got := reserve(t, r, one("a", 1, "k")); got.Replayed || c.Reserved("a") != 1 {
+		if got := mustReserve(t, r, singleRequest("a", 1, "k")); got.Replayed || c.Reserved("a") != 1 {
 			t.Errorf("after the outage, Reserve returned %+v, want a new reservation of one unit", got)
 		}
 	})
 }
 
-func TestShardOverloadIsPassedOnAtOnce(t *testing.T) {
+func TestShardOverloadIsNotRetried(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
-	put(t, r, "a", 10)
+	mustCreateSKU(t, r, "a", 10)
 	c.Misbehave(fakeshards.Always(fakeshards.Overload))
-	_, err := r.Reserve(t.Context(), one("a", 1, "k"))
+	_, err := r.Reserve(t.Context(), singleRequest("a", 1, "k"))
 	var u *Unavailable
 	if !errors.As(err, &u) || u.Reason != shardrpc.ReasonOverloaded || u.Local {
 		t.Errorf("Reserve returned %v, want the shard's overload error", err)
 	}
 }
 
-func TestRouterBoundsWhatIsInFlight(t *testing.T) {
+func TestInFlightLimit(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
-		r := c.router(t, func(r *Router) { r.limit = 2 })
-		put(t, r, "a", 10)
+		r := c.router(t, func(r *Router) { r.inFlightLimit = 2 })
+		mustCreateSKU(t, r, "a", 10)
 		c.Misbehave(fakeshards.Always(fakeshards.Hold))
 		var wait sync.WaitGroup
 		for i := range 2 {
-			wait.Go(func() { reserve(t, r, one("a", 1, fmt.Sprint(i))) })
+			wait.Go(func() { mustReserve(t, r, singleRequest("a", 1, fmt.Sprint(i))) })
 		}
 		synctest.Wait()
-		_, err := r.Reserve(t.Context(), one("a", 1, "too many"))
+		_, err := r.Reserve(t.Context(), singleRequest("a", 1, "too many"))
 		var u *Unavailable
 		if !errors.As(err, &u) || u.Reason != shardrpc.ReasonOverloaded || !u.Local {
 			t.Errorf("a request above the limit returned %v, want a local overload error", err)
@@ -228,33 +228,33 @@ func TestRouterBoundsWhatIsInFlight(t *testing.T) {
 		c.Misbehave(nil)
 		c.Release()
 		wait.Wait()
-		reserve(t, r, one("a", 1, "too many"))
+		mustReserve(t, r, singleRequest("a", 1, "too many"))
 	})
 }
 
 // TestReadsAreRejectedFirst checks the order of rejections under overload: reads, then reservations, then
 // confirmations and other operations.
-func TestReadsAreRefusedFirst(t *testing.T) {
+func TestReadsAreRejectedFirst(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
-		r := c.router(t, func(r *Router) { r.limit = 16 })
-		put(t, r, "a", 100)
-		id := reserve(t, r, one("a", 1, "first")).Reservation.ID
+		r := c.router(t, func(r *Router) { r.inFlightLimit = 16 })
+		mustCreateSKU(t, r, "a", 100)
+		id := mustReserve(t, r, singleRequest("a", 1, "first")).Reservation.ID
 		c.Misbehave(fakeshards.Always(fakeshards.Hold))
 		var wait sync.WaitGroup
 		occupy := func(n int, keys string) {
 			for i := range n {
-				wait.Go(func() { reserve(t, r, one("a", 1, fmt.Sprint(keys, i))) })
+				wait.Go(func() { mustReserve(t, r, singleRequest("a", 1, fmt.Sprint(keys, i))) })
 			}
 			synctest.Wait()
 		}
-		refused := func(err error) bool {
+		rejected := func(err error) bool {
 			var u *Unavailable
 			return errors.As(err, &u) && u.Local && u.Reason == shardrpc.ReasonOverloaded
 		}
 		read := func() bool {
 			_, err := r.Availability(t.Context(), "a", false)
-			return refused(err)
+			return rejected(err)
 		}
 		occupy(7, "x")
 		if read() {
@@ -265,7 +265,7 @@ func TestReadsAreRefusedFirst(t *testing.T) {
 			t.Error("a read was admitted with half of the permits taken, want it rejected")
 		}
 		occupy(6, "z")
-		if _, err := r.Reserve(t.Context(), one("a", 1, "too many")); !refused(err) {
+		if _, err := r.Reserve(t.Context(), singleRequest("a", 1, "too many")); !rejected(err) {
 			t.Errorf("with 14 of 16 permits taken, Reserve returned %v, want a local overload error", err)
 		}
 		wait.Go(func() {
@@ -280,17 +280,17 @@ func TestReadsAreRefusedFirst(t *testing.T) {
 	})
 }
 
-func TestLateWorkIsNotSent(t *testing.T) {
+func TestExpiredRequestsAreNotSent(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
 	ctx, cancel := context.WithTimeout(t.Context(), -time.Second)
 	defer cancel()
-	_, err := r.Reserve(ctx, one("a", 1, "k"))
+	_, err := r.Reserve(ctx, singleRequest("a", 1, "k"))
 	var u *Unavailable
 	if !errors.As(err, &u) || u.Reason != shardrpc.ReasonDeadline || !u.Local {
 		t.Errorf("Reserve after the deadline returned %v, want a local deadline error", err)
 	}
-	if _, err := r.ReserveBatch(ctx, []api.ReserveBatchItem{one("a", 1, "k")}); !errors.As(err, &u) {
+	if _, err := r.ReserveBatch(ctx, []api.ReserveBatchItem{singleRequest("a", 1, "k")}); !errors.As(err, &u) {
 		t.Errorf("ReserveBatch after the deadline returned %v, want an *Unavailable", err)
 	}
 	if n := c.Commands(); n != 0 {
@@ -300,10 +300,10 @@ func TestLateWorkIsNotSent(t *testing.T) {
 
 // TestRetriesNeverReserveTwice lets many clients retry through two routers while responses are lost, until each has
 // a definite result. The results must match the ledgers.
-func TestNothingIsTakenTwice(t *testing.T) {
+func TestRetriesNeverReserveTwice(t *testing.T) {
 	c := newFakeCluster(t, 8)
 	routers := []*Router{c.router(t), c.router(t)}
-	put(t, routers[0], "a", 100)
+	mustCreateSKU(t, routers[0], "a", 100)
 	seed, ok := testseed.FromEnv(t)
 	if !ok {
 		seed = 1
@@ -315,32 +315,32 @@ func TestNothingIsTakenTwice(t *testing.T) {
 	})
 	var mu sync.Mutex
 	ids := make(map[allocator.ReservationID]string)
-	refused := 0
+	rejected := 0
 	var wait sync.WaitGroup
 	for i := range 150 {
 		wait.Go(func() {
 			key := fmt.Sprint("key-", i)
 			for try := 0; ; try++ {
-				got, err := routers[(i+try)%2].Reserve(t.Context(), one("a", 1, key))
+				got, err := routers[(i+try)%2].Reserve(t.Context(), singleRequest("a", 1, key))
 				mu.Lock()
 				if err == nil {
 					if other, ok := ids[got.Reservation.ID]; ok {
 						t.Errorf("%s and %s got the same reservation", key, other)
 					}
 					ids[got.Reservation.ID] = key
-				} else if refusedWith(err, allocator.CodeInsufficientStock) {
-					refused++
+				} else if isRejectedWith(err, allocator.CodeInsufficientStock) {
+					rejected++
 				}
 				mu.Unlock()
-				if err == nil || refusedWith(err, allocator.CodeInsufficientStock) {
+				if err == nil || isRejectedWith(err, allocator.CodeInsufficientStock) {
 					return
 				}
 			}
 		})
 	}
 	wait.Wait()
-	if len(ids) != 100 || refused != 50 || c.Reserved("a") != 100 {
-		t.Errorf("got %d reservations, %d rejections and %d reserved units, want 100, 50 and 100", len(ids), refused, c.Reserved("a"))
+	if len(ids) != 100 || rejected != 50 || c.Reserved("a") != 100 {
+		t.Errorf("got %d reservations, %d rejections and %d reserved units, want 100, 50 and 100", len(ids), rejected, c.Reserved("a"))
 	}
 	c.Misbehave(nil)
 	if s, err := routers[0].Stock(t.Context(), "a", true); err != nil || !s.Balance().Balanced || s.Cut.Reserved() != 100 {
@@ -351,10 +351,10 @@ func TestNothingIsTakenTwice(t *testing.T) {
 func TestAdmissionCountsCartLines(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
-		r := c.router(t, func(r *Router) { r.limit = 16 })
+		r := c.router(t, func(r *Router) { r.inFlightLimit = 16 })
 		var lines []api.Line
 		for _, sku := range []string{"a", "b", "c", "d"} {
-			put(t, r, sku, 100)
+			mustCreateSKU(t, r, sku, 100)
 			lines = append(lines, api.Line{SKU: sku, Quantity: 1})
 		}
 		cart := func(key string) api.ReserveBatchItem {
@@ -365,7 +365,7 @@ func TestAdmissionCountsCartLines(t *testing.T) {
 		var batch []api.ReserveBatchItem
 		for i := range 3 {
 			item := cart(fmt.Sprint(i))
-			wait.Go(func() { reserve(t, r, item) })
+			wait.Go(func() { mustReserve(t, r, item) })
 			batch = append(batch, cart(fmt.Sprint("first", i)), cart(fmt.Sprint("second", i)))
 		}
 		synctest.Wait()

@@ -15,14 +15,14 @@ const maxShipSoldInFlight = 64
 
 // proposeShipSold proposes a command to a shard as soon as fewer than maxShipSoldInFlight are pending there. It waits
 // no longer than the request's timeout.
-func (r *skus) proposeShipSold(ctx context.Context, shard allocator.ShardID, cmd *allocator.ShipSold) error {
-	waiting, cancel := bounded(ctx)
+func (r *skuOps) proposeShipSold(ctx context.Context, shard allocator.ShardID, cmd *allocator.ShipSold) error {
+	waiting, cancel := withDeadlineTimer(ctx)
 	defer cancel()
 	select {
 	case r.shipSoldSlots[shard] <- struct{}{}:
 		defer func() { <-r.shipSoldSlots[shard] }()
 	case <-waiting.Done():
-		return unavailable(shard, shardrpc.ReasonDeadline, time.Time{})
+		return shardUnavailable(shard, shardrpc.ReasonDeadline, time.Time{})
 	}
 	_, err := r.propose(ctx, shard, cmd)
 	return err

@@ -19,7 +19,7 @@ func TestShipSoldLimitsCommandsInFlight(t *testing.T) {
 		r := c.router(t, func(r *Router) { r.members.Cluster().Format = format.Newest })
 		const skus = 3 * maxShipSoldInFlight
 		for i := range skus {
-			put(t, r, fmt.Sprint("sku-", i), 1)
+			mustCreateSKU(t, r, fmt.Sprint("sku-", i), 1)
 		}
 		pending := 0
 		c.Misbehave(func(*shardrpc.Proposal) fakeshards.Fault {

@@ -14,10 +14,10 @@ import (
 )
 
 // skuOps implements the operations that change SKUs, their policies and their stock.
-type skus struct {
+type skuOps struct {
 	*core
-	versions *looks          // It batches the reads of awaitPolicyVersion.
-	reading  []chan struct{} // A semaphore per anchor shard, for ReadAtAnchor.
+	policyReads     *cutBatcher     // It batches the reads of awaitPolicyVersion.
+	anchorReadSlots []chan struct{} // A semaphore per anchor shard, for ReadAtAnchor.
 
 	shipSoldSlots []chan struct{} // A semaphore per shard, for proposeShipSold.
 }
@@ -25,17 +25,17 @@ type skus struct {
 // maxAnchorReads limits the concurrent reads of one anchor shard. They share the shard's read barriers and the
 // connections that nodes keep open. When thousands of SKUs change at once, more reads would leave leaders no time
 // for their followers.
-const anchorReads = 16
+const maxAnchorReads = 16
 
-func newSKUs(r *core) skus {
-	s := skus{
-		core:          r,
-		versions:      &looks{ask: r.lookBriefly},
-		reading:       make([]chan struct{}, r.inUse),
-		shipSoldSlots: make([]chan struct{}, r.shards),
+func newSKUOps(r *core) skuOps {
+	s := skuOps{
+		core:            r,
+		policyReads:     &cutBatcher{fetch: r.readPolicyVersions},
+		anchorReadSlots: make([]chan struct{}, r.anchorShards),
+		shipSoldSlots:   make([]chan struct{}, r.shardCount),
 	}
-	for i := range s.reading {
-		s.reading[i] = make(chan struct{}, anchorReads)
+	for i := range s.anchorReadSlots {
+		s.anchorReadSlots[i] = make(chan struct{}, maxAnchorReads)
 	}
 	for i := range s.shipSoldSlots {
 		s.shipSoldSlots[i] = make(chan struct{}, maxShipSoldInFlight)
@@ -69,30 +69,30 @@ type Changed struct {
 //   - CodeSKUExists, for an existing SKU with OnHand
 //   - CodeBelowReserved, for a safety stock that is too high
 //   - CodeKeyReused, CodePreconditionFailed and CodeQuantityLimitExceeded
-func (r *skus) PutSKU(ctx context.Context, req *PutSKURequest) (Changed, error) {
+func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (Changed, error) {
 	res, err := r.StoreSKU(ctx, req)
 	if err == nil && !res.Created {
-		res.Effect = r.takeEffect(ctx, allocator.SKU(res.SKU), res.policyVersion)
-		outdateRefusals(ctx) // Lowering the safety stock makes units available.
+		res.Effect = r.awaitPolicyVersion(ctx, allocator.SKU(res.SKU), res.policyVersion)
+		waitForLevelsToExpire(ctx) // Lowering the safety stock makes units available.
 	}
 	return res, err
 }
 
 // StoreSKU is like PutSKU, but does not wait for the new policy to reach all shards, which happens shortly
 // afterward. It is meant for callers that change many SKUs.
-func (r *skus) StoreSKU(ctx context.Context, req *PutSKURequest) (Changed, error) {
+func (r *skuOps) StoreSKU(ctx context.Context, req *PutSKURequest) (Changed, error) {
 	if req.BuyerRequired || req.BackorderLimit > 0 || req.LowAt > 0 || len(req.Components) > 0 {
-		if err := r.upgraded(); err != nil {
+		if err := r.requireFormat4(); err != nil {
 			return Changed{}, err
 		}
 	}
 	policy := policyOf(&req.PatchSKURequest)
 	if policy.NeedsFacts() || req.Paused {
-		if err := r.knows(format.Facts); err != nil {
+		if err := r.requireFormat(format.Facts); err != nil {
 			return Changed{}, err
 		}
 	}
-	metadata, err := describe(&req.PatchSKURequest)
+	metadata, err := encodeMetadata(&req.PatchSKURequest)
 	if err == nil {
 		err = r.checkComponents(ctx, req.Components)
 	}
@@ -100,14 +100,14 @@ func (r *skus) StoreSKU(ctx context.Context, req *PutSKURequest) (Changed, error
 		return Changed{}, err
 	}
 	cmd := &allocator.PutSKU{
-		Key: r.hash.key(domainPut, req.SKU, req.Key), SKU: allocator.SKU(req.SKU), Policy: policy,
+		Key: r.hasher.commandKey(domainPut, req.SKU, req.Key), SKU: allocator.SKU(req.SKU), Policy: policy,
 		HasOnHand: req.OnHand != nil, IfNoneMatch: req.IfNoneMatch, IfMatch: req.IfMatch, Metadata: metadata, Paused: req.Paused,
 	}
 	if req.OnHand != nil {
 		cmd.OnHand = allocator.Quantity(*req.OnHand)
 	}
-	cmd.Body = r.hash.fingerprint(putBody(cmd))
-	return r.change(ctx, req.SKU, cmd)
+	cmd.Body = r.hasher.fingerprint(canonicalPutBody(cmd))
+	return r.proposeAtAnchor(ctx, req.SKU, cmd)
 }
 
 // policyOf converts a request to a policy, with defaults for the omitted fields.
@@ -138,7 +138,7 @@ func policyOf(want *api.PatchSKURequest) allocator.Policy {
 	}
 }
 
-func putBody(c *allocator.PutSKU) body {
+func canonicalPutBody(c *allocator.PutSKU) canonicalBody {
 	p := &c.Policy
 	b := newBody(domainPut).text(string(c.SKU)).
 		number(int64(p.SafetyStock)).number(int64(p.MaxPerReservation)).number(int64(p.MaxPerBuyer)).
@@ -161,20 +161,20 @@ func putBody(c *allocator.PutSKU) body {
 // write intervenes, it calls change again, so that no update is lost. It returns the errors of change unchanged.
 //
 // ifMatch is the required version, or 0 for any version. PatchSKU is idempotent, and can be rejected like PutSKU.
-func (r *skus) PatchSKU(
+func (r *skuOps) PatchSKU(
 	ctx context.Context, sku string, ifMatch uint64, change func(*api.PatchSKURequest) error,
 ) (Changed, error) {
 	for {
-		now, err := r.AtAnchor(ctx, sku)
+		anchor, err := r.AtAnchor(ctx, sku)
 		if err != nil {
 			return Changed{}, err
 		}
-		p := &now.Policy
+		p := &anchor.Policy
 		if ifMatch != 0 && ifMatch != p.PublicVersion() {
-			return Changed{}, &Refusal{Code: allocator.CodePreconditionFailed, SKU: now.SKU}
+			return Changed{}, &Refusal{Code: allocator.CodePreconditionFailed, SKU: anchor.SKU}
 		}
 		req := PutSKURequest{SKU: sku, IfMatch: p.PublicVersion()}
-		req.PatchSKURequest = Wanted(&now)
+		req.PatchSKURequest = Wanted(&anchor)
 		if err := change(&req.PatchSKURequest); err != nil {
 			return Changed{}, err
 		}
@@ -182,8 +182,8 @@ func (r *skus) PatchSKU(
 			return Changed{}, &Invalid{errs}
 		}
 		res, err := r.PutSKU(ctx, &req)
-		refusal, _ := errors.AsType[*Refusal](err)
-		if ifMatch != 0 || refusal == nil || refusal.Code != allocator.CodePreconditionFailed {
+		rejection, _ := errors.AsType[*Refusal](err)
+		if ifMatch != 0 || rejection == nil || rejection.Code != allocator.CodePreconditionFailed {
 			return res, err
 		}
 	}
@@ -191,21 +191,21 @@ func (r *skus) PatchSKU(
 
 // ReadAtAnchor reads a SKU linearizably from its anchor shard, which has the current policy and receives all new
 // stock. It can be rejected with CodeSKUNotFound.
-func (r *skus) AtAnchor(ctx context.Context, sku string) (b allocator.BucketReport, err error) {
-	ctx, end, err := r.during(ctx, anyOther)
+func (r *skuOps) AtAnchor(ctx context.Context, sku string) (b allocator.BucketReport, err error) {
+	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {
 		return b, err
 	}
-	defer end()
+	defer release()
 	name := allocator.SKU(sku)
-	anchor := allocator.Anchor(name, r.inUse)
+	anchor := allocator.Anchor(name, r.anchorShards)
 	select {
-	case r.reading[anchor] <- struct{}{}:
-		defer func() { <-r.reading[anchor] }()
+	case r.anchorReadSlots[anchor] <- struct{}{}:
+		defer func() { <-r.anchorReadSlots[anchor] }()
 	case <-ctx.Done():
-		return b, unavailable(anchor, shardrpc.ReasonDeadline, time.Time{})
+		return b, shardUnavailable(anchor, shardrpc.ReasonDeadline, time.Time{})
 	}
-	b, err = r.dispatch.Bucket(ctx, anchor, name, true)
+	b, err = r.dispatcher.Bucket(ctx, anchor, name, true)
 	if err == nil && !b.Known {
 		err = &Refusal{Code: allocator.CodeSKUNotFound, SKU: name}
 	}
@@ -214,21 +214,21 @@ func (r *skus) AtAnchor(ctx context.Context, sku string) (b allocator.BucketRepo
 
 // Restock adds units to a SKU on its anchor shard. It can be rejected with CodeKeyReused, CodeSKUNotFound or
 // CodeQuantityLimitExceeded.
-func (r *skus) Restock(ctx context.Context, sku, key string, req *api.RestockRequest) (Changed, error) {
-	if err := r.dated("/happened_at", req.HappenedAt); err != nil {
+func (r *skuOps) Restock(ctx context.Context, sku, key string, req *api.RestockRequest) (Changed, error) {
+	if err := r.checkEventTime("/happened_at", req.HappenedAt); err != nil {
 		return Changed{}, err
 	}
-	res, err := r.change(ctx, sku, r.restock(sku, key, req))
+	res, err := r.proposeAtAnchor(ctx, sku, r.restockCommand(sku, key, req))
 	if err == nil {
-		outdateRefusals(ctx)
+		waitForLevelsToExpire(ctx)
 	}
 	return res, err
 }
 
-func (r *skus) restock(sku, key string, req *api.RestockRequest) *allocator.Restock {
+func (r *skuOps) restockCommand(sku, key string, req *api.RestockRequest) *allocator.Restock {
 	return &allocator.Restock{
-		Key:       r.hash.key(domainRestock, sku, key),
-		Body:      r.hash.fingerprint(newBody(domainRestock).text(sku).number(req.Quantity).text(req.Reference)),
+		Key:       r.hasher.commandKey(domainRestock, sku, key),
+		Body:      r.hasher.fingerprint(newBody(domainRestock).text(sku).number(req.Quantity).text(req.Reference)),
 		SKU:       allocator.SKU(sku),
 		Quantity:  allocator.Quantity(req.Quantity),
 		Reference: req.Reference,
@@ -239,67 +239,67 @@ func (r *skus) restock(sku, key string, req *api.RestockRequest) *allocator.Rest
 
 // CheckRestocked reports for each line of a goods receipt whether its SKU was already restocked with reference as
 // the idempotency key, and whether that restock had the same quantity.
-func (r *skus) Delivered(ctx context.Context, reference string, lines []allocator.Line) (told, same []bool, err error) {
-	told, same = make([]bool, len(lines)), make([]bool, len(lines))
+func (r *skuOps) Delivered(ctx context.Context, reference string, lines []allocator.Line) (restocked, sameQuantity []bool, err error) {
+	restocked, sameQuantity = make([]bool, len(lines)), make([]bool, len(lines))
 	skuAt := func(i int) allocator.SKU { return lines[i].SKU }
-	err = r.atAnchors(ctx, len(lines), skuAt, func(ctx context.Context, ask shardrpc.ExistRequest, part []int) error {
-		bodies := make([]allocator.Fingerprint, len(part))
-		for n, i := range part {
+	err = r.queryAnchors(ctx, len(lines), skuAt, func(ctx context.Context, request shardrpc.ExistRequest, indexes []int) error {
+		bodies := make([]allocator.Fingerprint, len(indexes))
+		for n, i := range indexes {
 			restock := &api.RestockRequest{Quantity: int64(lines[i].Quantity), Reference: reference}
-			cmd := r.restock(string(lines[i].SKU), reference, restock)
-			ask.Keys = append(ask.Keys, cmd.Key)
+			cmd := r.restockCommand(string(lines[i].SKU), reference, restock)
+			request.Keys = append(request.Keys, cmd.Key)
 			bodies[n] = cmd.Body
 		}
-		a, err := r.dispatch.Ask(ctx, ask)
-		for n := 0; n < len(part) && err == nil; n++ {
-			told[part[n]] = a.Bodies[n] != 0
-			same[part[n]] = a.Bodies[n] == bodies[n]
+		a, err := r.dispatcher.Ask(ctx, request)
+		for n := 0; n < len(indexes) && err == nil; n++ {
+			restocked[indexes[n]] = a.Bodies[n] != 0
+			sameQuantity[indexes[n]] = a.Bodies[n] == bodies[n]
 		}
 		return err
 	})
-	return told, same, err
+	return restocked, sameQuantity, err
 }
 
 // maxClientClockSkew is how far ahead a client's clock may be. A later time is a mistake, such as a local time
 // written with a Z.
-const clockError = 10 * time.Minute
+const maxClientClockSkew = 10 * time.Minute
 
 // checkEventTime validates a field that states when something happened, such as happened_at. A time slightly in the
 // future is accepted, and counts as now. Such fields require format 5.
-func (r *core) dated(field string, at api.Time) error {
+func (r *core) checkEventTime(field string, at api.Time) error {
 	switch {
 	case at == 0:
 		return nil
-	case at.Time().After(r.now().Add(clockError)):
-		return invalid(api.FieldAt(field, "must not be in the future: the server time is "+api.TimeOf(r.now()).String()))
+	case at.Time().After(r.now().Add(maxClientClockSkew)):
+		return invalidField(api.FieldAt(field, "must not be in the future: the server time is "+api.TimeOf(r.now()).String()))
 	}
-	return r.knows(format.Facts)
+	return r.requireFormat(format.Facts)
 }
 
 // waitForLevelsToExpire sleeps until cached levels from before a stock increase are too old to cause a rejection. A
 // request that is sent after the response therefore finds the new units.
-func outdateRefusals(ctx context.Context) { sleep.For(ctx, allocator.MaxCutAge*time.Millisecond) }
+func waitForLevelsToExpire(ctx context.Context) { sleep.For(ctx, allocator.MaxCutAge*time.Millisecond) }
 
 // Adjust corrects the stock of a SKU by a delta on its anchor shard. It can be rejected with CodeKeyReused,
 // CodeSKUNotFound, CodeBelowReserved or CodeQuantityLimitExceeded.
-func (r *skus) Adjust(ctx context.Context, sku, key string, req *api.AdjustRequest) (Changed, error) {
+func (r *skuOps) Adjust(ctx context.Context, sku, key string, req *api.AdjustRequest) (Changed, error) {
 	if req.Delta == 0 {
-		return Changed{}, invalid(api.FieldAt("/delta", "must not be 0"))
+		return Changed{}, invalidField(api.FieldAt("/delta", "must not be 0"))
 	}
-	if err := r.dated("/happened_at", req.HappenedAt); err != nil {
+	if err := r.checkEventTime("/happened_at", req.HappenedAt); err != nil {
 		return Changed{}, err
 	}
-	res, err := r.change(ctx, sku, r.adjust(sku, key, req))
+	res, err := r.proposeAtAnchor(ctx, sku, r.adjustCommand(sku, key, req))
 	if err == nil && req.Delta > 0 {
-		outdateRefusals(ctx)
+		waitForLevelsToExpire(ctx)
 	}
 	return res, err
 }
 
-func (r *skus) adjust(sku, key string, req *api.AdjustRequest) *allocator.Adjust {
+func (r *skuOps) adjustCommand(sku, key string, req *api.AdjustRequest) *allocator.Adjust {
 	return &allocator.Adjust{
-		Key:     r.hash.key(domainAdjust, sku, key),
-		Body:    r.hash.fingerprint(newBody(domainAdjust).text(sku).number(req.Delta).text(req.Reason)),
+		Key:     r.hasher.commandKey(domainAdjust, sku, key),
+		Body:    r.hasher.fingerprint(newBody(domainAdjust).text(sku).number(req.Delta).text(req.Reason)),
 		SKU:     allocator.SKU(sku),
 		Delta:   allocator.Quantity(req.Delta),
 		Reason:  req.Reason,
@@ -310,39 +310,39 @@ func (r *skus) adjust(sku, key string, req *api.AdjustRequest) *allocator.Adjust
 
 // ShipSold marks all units of a SKU that were sold before a given time as shipped, on every shard. It is
 // idempotent. It can be rejected with CodeSKUNotFound.
-func (r *skus) ShipSold(ctx context.Context, sku string, req *api.ShipSKURequest) (Changed, error) {
-	if err := cmp.Or(r.upgraded(), r.dated("/happened_at", req.HappenedAt)); err != nil {
+func (r *skuOps) ShipSold(ctx context.Context, sku string, req *api.ShipSKURequest) (Changed, error) {
+	if err := cmp.Or(r.requireFormat4(), r.checkEventTime("/happened_at", req.HappenedAt)); err != nil {
 		return Changed{}, err
 	}
-	at, err := r.AtAnchor(ctx, sku)
+	anchor, err := r.AtAnchor(ctx, sku)
 	if err == nil {
-		err = InParallel(r.shards, r.shards, func(i int) error {
+		err = InParallel(r.shardCount, r.shardCount, func(i int) error {
 			cmd := &allocator.ShipSold{
-				SKU: at.SKU, Before: allocator.Millis(req.SoldBefore), At: allocator.Millis(req.HappenedAt),
+				SKU: anchor.SKU, Before: allocator.Millis(req.SoldBefore), At: allocator.Millis(req.HappenedAt),
 			}
 			return r.proposeShipSold(ctx, allocator.ShardID(i), cmd)
 		})
 	}
-	return Changed{SKUVersion: api.SKUVersion{SKU: sku, Version: at.Policy.PublicVersion()}}, err
+	return Changed{SKUVersion: api.SKUVersion{SKU: sku, Version: anchor.Policy.PublicVersion()}}, err
 }
 
 // SetPaused pauses or resumes the sale of a SKU. It waits until all shards have applied the change, and lists those
 // that have not yet. It is idempotent. It can be rejected with CodeSKUNotFound.
-func (r *skus) SetPaused(ctx context.Context, sku string, paused bool) (Changed, error) {
+func (r *skuOps) SetPaused(ctx context.Context, sku string, paused bool) (Changed, error) {
 	return r.setPaused(ctx, &allocator.SetPaused{SKU: allocator.SKU(sku), Paused: paused})
 }
 
-func (r *skus) setPaused(ctx context.Context, cmd *allocator.SetPaused) (Changed, error) {
-	res, err := r.change(ctx, string(cmd.SKU), cmd)
+func (r *skuOps) setPaused(ctx context.Context, cmd *allocator.SetPaused) (Changed, error) {
+	res, err := r.proposeAtAnchor(ctx, string(cmd.SKU), cmd)
 	if err == nil {
-		res.Effect = r.takeEffect(ctx, cmd.SKU, res.policyVersion)
+		res.Effect = r.awaitPolicyVersion(ctx, cmd.SKU, res.policyVersion)
 	}
 	return res, err
 }
 
 // proposeAtAnchor applies a command on a SKU's anchor shard and waits for the result.
-func (r *skus) change(ctx context.Context, sku string, cmd allocator.Command) (Changed, error) {
-	res, err := r.propose(ctx, allocator.Anchor(allocator.SKU(sku), r.inUse), cmd)
+func (r *skuOps) proposeAtAnchor(ctx context.Context, sku string, cmd allocator.Command) (Changed, error) {
+	res, err := r.propose(ctx, allocator.Anchor(allocator.SKU(sku), r.anchorShards), cmd)
 	return Changed{
 		SKUVersion: api.SKUVersion{SKU: sku, Version: res.PublicVersion()},
 		Created:    res.Created, Replayed: res.Replayed, policyVersion: res.Version,
@@ -354,13 +354,13 @@ func (r *skus) change(ctx context.Context, sku string, cmd allocator.Command) (C
 //
 // The buyer's home shard has the count, but may not know the SKU, so the anchor shard is read first. It can be
 // rejected with CodeSKUNotFound.
-func (r *skus) Buyer(ctx context.Context, sku, buyerID string, reset bool) (b api.Buyer, err error) {
-	at, err := r.AtAnchor(ctx, sku)
+func (r *skuOps) Buyer(ctx context.Context, sku, buyerID string, reset bool) (b api.Buyer, err error) {
+	anchor, err := r.AtAnchor(ctx, sku)
 	if err != nil {
 		return b, err
 	}
-	buyer := r.hash.buyer(buyerID)
-	cmd := &allocator.CountBuyer{SKU: at.SKU, Buyer: buyer, Reset: reset, Group: at.Policy.Group}
-	res, err := r.propose(ctx, r.homeOf(buyerID, allocator.Key{}, buyer), cmd)
-	return api.Buyer{SKU: sku, BuyerID: buyerID, Counted: int64(res.Granted), MaxPerBuyer: int64(at.Policy.MaxPerBuyer)}, err
+	buyer := r.hasher.buyerHash(buyerID)
+	cmd := &allocator.CountBuyer{SKU: anchor.SKU, Buyer: buyer, Reset: reset, Group: anchor.Policy.Group}
+	res, err := r.propose(ctx, r.homeShardOf(buyerID, allocator.Key{}, buyer), cmd)
+	return api.Buyer{SKU: sku, BuyerID: buyerID, Counted: int64(res.Granted), MaxPerBuyer: int64(anchor.Policy.MaxPerBuyer)}, err
 }

@@ -32,15 +32,15 @@ func TestPutSKU(t *testing.T) {
 		t.Errorf("the retry returned %+v, %v, want a replay of the creation", got, err)
 	}
 	req.OnHand = &more
-	if _, err = r.PutSKU(ctx, req); !refusedWith(err, allocator.CodeKeyReused) {
+	if _, err = r.PutSKU(ctx, req); !isRejectedWith(err, allocator.CodeKeyReused) {
 		t.Errorf("a different request with the same key returned %v, want CodeKeyReused", err)
 	}
 	req.Key = ""
-	if _, err = r.PutSKU(ctx, req); !refusedWith(err, allocator.CodeSKUExists) {
+	if _, err = r.PutSKU(ctx, req); !isRejectedWith(err, allocator.CodeSKUExists) {
 		t.Errorf("on_hand for an existing SKU returned %v, want CodeSKUExists", err)
 	}
 	req.OnHand, req.IfMatch = nil, 7
-	if _, err = r.PutSKU(ctx, req); !refusedWith(err, allocator.CodePreconditionFailed) {
+	if _, err = r.PutSKU(ctx, req); !isRejectedWith(err, allocator.CodePreconditionFailed) {
 		t.Errorf("a wrong version returned %v, want CodePreconditionFailed", err)
 	}
 	req.IfMatch = 1
@@ -56,11 +56,11 @@ func TestPutSKU(t *testing.T) {
 
 // TestPatchKeepsConcurrentChange changes a policy between the read and the write of a patch. Both changes must take
 // effect. If the client requires a version, the patch must be rejected.
-func TestPatchLosesNoOtherChange(t *testing.T) {
+func TestPatchKeepsConcurrentChange(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
 	ctx := t.Context()
-	put(t, r, "a", 10, func(p *api.PatchSKURequest) { p.SaleStartsAt = api.Time(c.Now) + 1 })
+	mustCreateSKU(t, r, "a", 10, func(p *api.PatchSKURequest) { p.SaleStartsAt = api.Time(c.Now) + 1 })
 	for _, version := range []uint64{0, 3} {
 		calls := 0
 		_, err := r.PatchSKU(ctx, "a", version, func(req *api.PatchSKURequest) error {
@@ -73,7 +73,7 @@ func TestPatchLosesNoOtherChange(t *testing.T) {
 			req.MaxPerReservation++
 			return nil
 		})
-		if refused := refusedWith(err, allocator.CodePreconditionFailed); refused != (version != 0) || !refused && err != nil {
+		if rejected := isRejectedWith(err, allocator.CodePreconditionFailed); rejected != (version != 0) || !rejected && err != nil {
 			t.Errorf("a patch for version %d returned %v, want nil for version 0 and CodePreconditionFailed otherwise", version, err)
 		}
 	}
@@ -82,18 +82,18 @@ func TestPatchLosesNoOtherChange(t *testing.T) {
 	if p := now.Policy; err != nil || p.Version != 4 || p.MaxPerBuyer != 2 || p.MaxPerReservation != 1 || p.SaleStarts != c.Now+1 {
 		t.Errorf("the policy is %+v (error %v), want version 4 with all three changes and the original sale start", p, err)
 	}
-	if _, err := r.PatchSKU(ctx, "none", 0, nil); !refusedWith(err, allocator.CodeSKUNotFound) {
+	if _, err := r.PatchSKU(ctx, "none", 0, nil); !isRejectedWith(err, allocator.CodeSKUNotFound) {
 		t.Errorf("patching an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }
 
-func failed[V any](_ V, err error) error { return err }
+func errorOf[V any](_ V, err error) error { return err }
 
 func TestStockChanges(t *testing.T) {
 	c := newFakeCluster(t, 8)
 	r := c.router(t)
 	ctx := t.Context()
-	put(t, r, "a", 10)
+	mustCreateSKU(t, r, "a", 10)
 	for i, replayed := range []bool{false, true} {
 		if got, err := r.Restock(ctx, "a", "k", &api.RestockRequest{Quantity: 5, Reference: "delivery"}); err != nil || got.Replayed != replayed {
 			t.Errorf("restock %d returned %+v, %v, want Replayed = %v", i, got, err, replayed)
@@ -105,25 +105,25 @@ func TestStockChanges(t *testing.T) {
 	if s, err := r.Stock(ctx, "a", true); err != nil || s.OnHand() != 12 {
 		t.Errorf("%d on hand (%v), want 12", s.OnHand(), err)
 	}
-	if _, err := r.Adjust(ctx, "a", "", &api.AdjustRequest{Delta: -100, Reason: "all gone"}); !refusedWith(err, allocator.CodeBelowReserved) {
+	if _, err := r.Adjust(ctx, "a", "", &api.AdjustRequest{Delta: -100, Reason: "all gone"}); !isRejectedWith(err, allocator.CodeBelowReserved) {
 		t.Errorf("removing more units than exist returned %v, want CodeBelowReserved", err)
 	}
 	if _, err := r.Adjust(ctx, "a", "", &api.AdjustRequest{Reason: "nothing"}); !errors.As(err, new(*Invalid)) {
 		t.Errorf("an adjustment by 0 returned %v, want an *Invalid", err)
 	}
-	if _, err := r.Restock(ctx, "b", "k", &api.RestockRequest{Quantity: 1}); !refusedWith(err, allocator.CodeSKUNotFound) {
+	if _, err := r.Restock(ctx, "b", "k", &api.RestockRequest{Quantity: 1}); !isRejectedWith(err, allocator.CodeSKUNotFound) {
 		t.Errorf("restocking an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }
 
 // TestReadsSumAllShards spreads a SKU over several shards and checks that all kinds of reads agree.
-func TestViewsOverAllShards(t *testing.T) {
+func TestReadsSumAllShards(t *testing.T) {
 	c := newFakeCluster(t, 8)
 	r := c.router(t)
 	ctx := t.Context()
-	put(t, r, "a", 100)
+	mustCreateSKU(t, r, "a", 100)
 	for i := range 30 {
-		id := reserve(t, r, one("a", 1, fmt.Sprint("key-", i))).Reservation.ID
+		id := mustReserve(t, r, singleRequest("a", 1, fmt.Sprint("key-", i))).Reservation.ID
 		if i%3 == 0 {
 			if _, err := r.Confirm(ctx, id); err != nil {
 				t.Fatal(err)
@@ -154,10 +154,10 @@ func TestViewsOverAllShards(t *testing.T) {
 	}
 }
 
-func TestAuditFindsWhatDoesNotAddUp(t *testing.T) {
+func TestAuditFindsImbalance(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
-	put(t, r, "a", 10)
+	mustCreateSKU(t, r, "a", 10)
 	c.Bend = func(b *allocator.BucketReport) {
 		if b.Anchor {
 			b.Available++ // Report one unit too many.
@@ -172,16 +172,16 @@ func TestAuditFindsWhatDoesNotAddUp(t *testing.T) {
 func TestSoldOutAndUnknown(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
-	put(t, r, "a", 3)
-	reserve(t, r, one("a", 3, "k"))
+	mustCreateSKU(t, r, "a", 3)
+	mustReserve(t, r, singleRequest("a", 3, "k"))
 	for _, strong := range []bool{true, false} {
 		if a, err := r.Availability(t.Context(), "a", strong); err != nil || a.Available != 0 || !a.SoldOut {
 			t.Errorf("Availability (strong: %v) returned %+v, %v, want sold out", strong, a, err)
 		}
-		if _, err := r.Availability(t.Context(), "nothing", strong); !refusedWith(err, allocator.CodeSKUNotFound) {
+		if _, err := r.Availability(t.Context(), "nothing", strong); !isRejectedWith(err, allocator.CodeSKUNotFound) {
 			t.Errorf("Availability (strong: %v) of an unknown SKU returned %v, want CodeSKUNotFound", strong, err)
 		}
-		if _, err := r.Stock(t.Context(), "nothing", strong); !refusedWith(err, allocator.CodeSKUNotFound) {
+		if _, err := r.Stock(t.Context(), "nothing", strong); !isRejectedWith(err, allocator.CodeSKUNotFound) {
 			t.Errorf("Stock (strong: %v) of an unknown SKU returned %v, want CodeSKUNotFound", strong, err)
 		}
 	}
@@ -189,22 +189,22 @@ func TestSoldOutAndUnknown(t *testing.T) {
 
 // TestInexactCutsAreReadAgain makes the shards' reports inconsistent for a while. The read must wait until they are
 // consistent.
-func TestCutsThatDoNotFitAreTakenAgain(t *testing.T) {
+func TestInexactCutsAreReadAgain(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 2)
 		r := c.router(t)
-		put(t, r, "a", 10)
-		unfit := 6
+		mustCreateSKU(t, r, "a", 10)
+		inconsistent := 6
 		c.Bend = func(b *allocator.BucketReport) {
-			if b.Shard == 0 && unfit > 0 {
-				unfit--
+			if b.Shard == 0 && inconsistent > 0 {
+				inconsistent--
 				b.Flows = append(b.Flows, allocator.Flow{Peer: 1, Received: 5}) // Shard 1 never sent these units.
 			}
 		}
-		if s, err := r.Stock(t.Context(), "a", true); err != nil || s.OnHand() != 10 || unfit != 0 {
-			t.Errorf("Stock returned %+v, %v with %d inconsistent reports left, want 10 on hand and none left", s, err, unfit)
+		if s, err := r.Stock(t.Context(), "a", true); err != nil || s.OnHand() != 10 || inconsistent != 0 {
+			t.Errorf("Stock returned %+v, %v with %d inconsistent reports left, want 10 on hand and none left", s, err, inconsistent)
 		}
-		unfit = 1 << 30
+		inconsistent = 1 << 30
 		_, err := r.Stock(t.Context(), "a", true)
 		var u *Unavailable
 		if !errors.As(err, &u) || u.Shard != allocator.Anchor("a", 2) || u.Reason != shardrpc.ReasonDeadline {
@@ -213,20 +213,20 @@ func TestCutsThatDoNotFitAreTakenAgain(t *testing.T) {
 	})
 }
 
-func TestReadsNameTheShardThatIsMissing(t *testing.T) {
+func TestReadsNameUnavailableShard(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
-		put(t, r, "a", 10)
+		mustCreateSKU(t, r, "a", 10)
 		c.SetDown("n2", true) // It leads shard 1.
 		began := time.Now()
 		for name, read := range map[string]func(context.Context) error{
-			"stock":        func(ctx context.Context) error { return failed(r.Stock(ctx, "a", true)) },
-			"strong":       func(ctx context.Context) error { return failed(r.Availability(ctx, "a", true)) },
-			"availability": func(ctx context.Context) error { return failed(r.Availability(ctx, "a", false)) },
+			"stock":        func(ctx context.Context) error { return errorOf(r.Stock(ctx, "a", true)) },
+			"strong":       func(ctx context.Context) error { return errorOf(r.Availability(ctx, "a", true)) },
+			"availability": func(ctx context.Context) error { return errorOf(r.Availability(ctx, "a", false)) },
 			"list":         func(ctx context.Context) error { _, _, err := r.SKUs(ctx, Selection{}, "", 10); return err },
 			"reservation": func(ctx context.Context) error {
-				return failed(r.Reservation(ctx, r.IDs().Format(allocator.ReservationID{Shard: 1, Seq: 1})))
+				return errorOf(r.Reservation(ctx, r.IDs().Format(allocator.ReservationID{Shard: 1, Seq: 1})))
 			},
 		} {
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
@@ -243,17 +243,17 @@ func TestReadsNameTheShardThatIsMissing(t *testing.T) {
 
 // TestAvailableUnits reads the available units of more SKUs than fit one batch. The result must include all shards,
 // and the error must name an unreachable shard.
-func TestAvailableOfAList(t *testing.T) {
+func TestAvailableUnits(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
 		skus, want := []allocator.SKU{"gone"}, map[allocator.SKU]int64{}
 		for i := range shardrpc.MaxLook + 10 {
 			sku := fmt.Sprintf("s-%03d", i)
-			put(t, r, sku, int64(i))
+			mustCreateSKU(t, r, sku, int64(i))
 			skus, want[allocator.SKU(sku)] = append(skus, allocator.SKU(sku)), int64(i)
 		}
-		reserve(t, r, one("s-007", 5, "k")) // This may transfer the units to another shard.
+		mustReserve(t, r, singleRequest("s-007", 5, "k")) // This may transfer the units to another shard.
 		want["s-007"] = 2
 		got, err := r.AvailableOf(t.Context(), skus)
 		if err != nil || !maps.Equal(got, want) {
@@ -279,9 +279,9 @@ func TestListIsMergedInOrder(t *testing.T) {
 	for i := range 300 {
 		sku := fmt.Sprintf("s-%03d", i*7%1000)
 		want = append(want, sku)
-		put(t, r, sku, int64(i))
+		mustCreateSKU(t, r, sku, int64(i))
 	}
-	put(t, r, "other", 1)
+	mustCreateSKU(t, r, "other", 1)
 	slices.Sort(want)
 	for _, limit := range []int{1, 7, 299, 300, 301, shardrpc.MaxSKUsPerRequest} {
 		var got []string
@@ -318,12 +318,12 @@ func TestBadCursors(t *testing.T) {
 
 // TestDeleteAfterSaleEnds checks that a SKU can be deleted once its sale has ended, even if a shard has been idle
 // since before the end.
-func TestDeleteAfterTheSale(t *testing.T) {
+func TestDeleteAfterSaleEnds(t *testing.T) {
 	const ends = 10_000
 	b := allocator.BucketReport{Known: true, Anchor: true, Stamp: ends - 5000, Policy: allocator.Policy{SaleEnds: ends}}
 	for at, want := range map[int64]bool{ends - 1: false, ends: true} {
 		s := Stock{Gathered: shardrpc.Gathered{Cut: allocator.Cut{b}}, Anchor: &b, AsOf: time.UnixMilli(at)}
-		if err := s.deletable(); (err == nil) != want {
+		if err := s.checkDeletable(); (err == nil) != want {
 			t.Errorf("at time %d, the check returned %v, want deletable = %v", at, err, want)
 		}
 	}

@@ -12,9 +12,9 @@ import (
 )
 
 // stockOps implements the operations that read stock levels and search across shards.
-type stock struct {
+type stockOps struct {
 	*core
-	looks *looks
+	cutReads *cutBatcher
 }
 
 // Stock holds the reports of all active shards on one SKU at one point in time.
@@ -23,63 +23,63 @@ type Stock struct {
 	Anchor *allocator.BucketReport // The report of the anchor shard, which owns the policy.
 	AsOf   time.Time               // The log time before which all changes are included.
 
-	allowed int64 // For a bundle, the available quantity that its components allow.
+	bundleAvailable int64 // For a bundle, the available quantity that its components allow.
 }
 
 // Stock reads a SKU from all active shards until their reports are consistent. A strong read is linearizable. It
 // can be rejected with CodeSKUNotFound.
-func (r *stock) Stock(ctx context.Context, sku string, strong bool) (s Stock, err error) {
-	ctx, end, err := r.during(ctx, anyOther)
+func (r *stockOps) Stock(ctx context.Context, sku string, strong bool) (s Stock, err error) {
+	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {
 		return s, err
 	}
-	defer end()
+	defer release()
 	asOf := r.now()
-	all, err := r.exactCut(ctx, allocator.SKU(sku), strong)
+	all, err := r.readExactCut(ctx, allocator.SKU(sku), strong)
 	if err == nil {
 		s, err = stockOf(allocator.SKU(sku), all, asOf)
 	}
 	if err == nil {
 		a := api.Availability{Status: api.SaleOn}
-		err = r.assemble(ctx, bundles{}.with(all.Cut, &a), strong)
-		s.allowed = a.Available
+		err = r.fillBundleAvailability(ctx, bundleList{}.appendIfBundle(all.Cut, &a), strong)
+		s.bundleAvailable = a.Available
 	}
 	return s, err
 }
 
 // ForEachStock reads many SKUs, and calls visit for each one that exists, in order. The reports of each SKU count
 // every unit exactly once.
-func (r *stock) Look(ctx context.Context, skus []allocator.SKU, found func(*Stock)) error {
+func (r *stockOps) Look(ctx context.Context, skus []allocator.SKU, visit func(*Stock)) error {
 	for part := range slices.Chunk(skus, shardrpc.MaxLook) {
 		asOf := r.now()
-		all, err := r.exactCuts(ctx, part)
+		all, err := r.readExactCuts(ctx, part)
 		if err != nil {
 			return err
 		}
 		for i := range all {
 			if s, err := stockOf(part[i], all[i], asOf); err == nil {
-				found(&s)
+				visit(&s)
 			}
 		}
 	}
 	return nil
 }
 
-// exactCuts reads up to shardrpc.MaxLook SKUs in one batch. The shards respond at different times, so the batch can
+// readExactCuts reads up to shardrpc.MaxLook SKUs in one batch. The shards respond at different times, so the batch can
 // count units twice that moved in between. All such SKUs are read again together, because a restock puts many SKUs
 // in transit at the same time.
-func (r *stock) exactCuts(ctx context.Context, skus []allocator.SKU) ([]shardrpc.Gathered, error) {
-	ctx, end, err := r.during(ctx, anyOther)
+func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU) ([]shardrpc.Gathered, error) {
+	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {
 		return nil, err
 	}
-	defer end()
+	defer release()
 	exact := make(map[allocator.SKU]shardrpc.Gathered, len(skus))
 	pending := skus
-	for pause := minCutPause; ; pause = min(2*pause, maxCutPause) {
+	for pause := minCutBackoff; ; pause = min(2*pause, maxCutBackoff) {
 		var inexact []allocator.SKU
-		for i, cut := range r.dispatch.Look(ctx, pending, true) {
-			if err := r.complete(cut); err != nil {
+		for i, cut := range r.dispatcher.Look(ctx, pending, true) {
+			if err := r.requireAllShards(cut); err != nil {
 				return nil, err
 			}
 			if cut.Exact() {
@@ -105,7 +105,7 @@ func (r *stock) exactCuts(ctx context.Context, skus []allocator.SKU) ([]shardrpc
 
 // SKUDocuments returns the API representation of each listed SKU that exists. The available quantity of a bundle is
 // computed from its components.
-func (r *stock) Documents(ctx context.Context, skus []allocator.SKU) ([]api.SKU, error) {
+func (r *stockOps) Documents(ctx context.Context, skus []allocator.SKU) ([]api.SKU, error) {
 	all, composed := []api.SKU{}, []allocator.SKU(nil)
 	err := r.Look(ctx, skus, func(s *Stock) {
 		all = append(all, s.SKU())
@@ -135,7 +135,7 @@ func stockOf(sku allocator.SKU, all shardrpc.Gathered, asOf time.Time) (Stock, e
 
 // SoldOut reports whether a new request certainly gets no unit. That requires that no unit is in any bucket or in
 // transit, and that no request is waiting, which would be served first.
-func (s *Stock) SoldOut() bool { return s.lacks(1) }
+func (s *Stock) SoldOut() bool { return s.isSoldOutFor(1) }
 
 // HasShipments reports whether any shipment of the SKU was ever reported.
 func (s *Stock) Shipping() bool {
@@ -143,7 +143,7 @@ func (s *Stock) Shipping() bool {
 }
 
 // isSoldOutFor is like SoldOut, for a request for the given number of units.
-func (s *Stock) lacks(units allocator.Quantity) bool {
+func (s *Stock) isSoldOutFor(units allocator.Quantity) bool {
 	for _, n := range s.Waiting {
 		if n > 0 {
 			return false
@@ -157,8 +157,8 @@ func (s *Stock) Sums() api.Sums {
 	a := s.Anchor
 	// It is negative if a wrong count let more units ship than were on hand.
 	onHand := int64(s.OnHand() - a.Short)
-	notThere := max(0, a.Short-s.Units())
-	short := min(a.Lost(), notThere) // The anchor shard does not know yet about units in transit to it.
+	missing := max(0, a.Short-s.Units())
+	short := min(a.Lost(), missing) // The anchor shard does not know yet about units in transit to it.
 	sums := api.Sums{
 		OnHand:      max(0, onHand),
 		Booked:      onHand - int64(a.Counted),
@@ -166,7 +166,7 @@ func (s *Stock) Sums() api.Sums {
 		Available:   int64(s.Available()),
 		Reserved:    int64(s.Reserved()),
 		InTransit:   int64(s.InTransit()),
-		Backordered: int64(notThere - short),
+		Backordered: int64(missing - short),
 	}
 	for i := range s.Cut {
 		sums.Committed += int64(s.Cut[i].Committed)
@@ -191,7 +191,7 @@ func (s *Stock) SKU() api.SKU {
 	}
 	v.Components, v.Metadata = Described(a)
 	if a.Policy.Composed {
-		v.Available = s.allowed
+		v.Available = s.bundleAvailable
 	}
 	for _, l := range a.Loans {
 		v.Borrowed = append(v.Borrowed, api.Borrowed{From: string(l.Home), Quantity: int64(l.Units), BackAt: api.Time(l.At)})
@@ -217,7 +217,7 @@ func (s *Stock) Audit() api.Audit {
 		SKU:      string(s.Anchor.SKU),
 		Balanced: balance.Balanced,
 		Problems: balance.Problems,
-		SoldOut:  s.SoldOut() && s.allowed == 0,
+		SoldOut:  s.SoldOut() && s.bundleAvailable == 0,
 		Sums:     s.Sums(),
 		AsOf:     api.TimeOf(s.AsOf),
 	}

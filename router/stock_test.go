@@ -10,10 +10,10 @@ import (
 )
 
 // An import bases its counts on these figures, so units that are counted twice would corrupt the stock.
-func TestLookCountsMovingUnitsOnce(t *testing.T) {
+func TestForEachStockCountsMovingUnitsOnce(t *testing.T) {
 	c := newFakeCluster(t, 2)
 	r := c.router(t)
-	put(t, r, "a", 10)
+	mustCreateSKU(t, r, "a", 10)
 	anchor := allocator.Anchor("a", 2)
 	beforeTransfer := c.States[anchor].Bucket("a")
 	c.Pull(1-anchor, "a")
@@ -33,7 +33,7 @@ func TestLookCountsMovingUnitsOnce(t *testing.T) {
 }
 
 // After an import, many SKUs are in transit together. One pause for each of them would exceed the deadline.
-func TestLookRepeatsInexactReadsTogether(t *testing.T) {
+func TestForEachStockRepeatsInexactReadsTogether(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		const staleReads = 3
 		c := newFakeCluster(t, 2)
@@ -43,7 +43,7 @@ func TestLookRepeatsInexactReadsTogether(t *testing.T) {
 		for i := range 50 {
 			sku := allocator.SKU(fmt.Sprint("sku-", i))
 			skus = append(skus, sku)
-			put(t, r, string(sku), 10)
+			mustCreateSKU(t, r, string(sku), 10)
 			anchor := allocator.Anchor(sku, 2)
 			beforeTransfer[sku] = c.States[anchor].Bucket(sku)
 			c.Pull(1-anchor, sku)
@@ -62,8 +62,8 @@ func TestLookRepeatsInexactReadsTogether(t *testing.T) {
 		if err != nil || onHand != 500 {
 			t.Errorf("expected 500 units on hand, got %d and error %v", onHand, err)
 		}
-		if paused := time.Since(start); paused > staleReads*maxCutPause {
-			t.Errorf("expected %d pauses of at most %v, got %v in total", staleReads, maxCutPause, paused)
+		if paused := time.Since(start); paused > staleReads*maxCutBackoff {
+			t.Errorf("expected %d pauses of at most %v, got %v in total", staleReads, maxCutBackoff, paused)
 		}
 	})
 }
@@ -72,7 +72,7 @@ func TestLookRepeatsInexactReadsTogether(t *testing.T) {
 func TestAvailabilityCountsMovingUnitsOnce(t *testing.T) {
 	c := newFakeCluster(t, 2)
 	r := c.router(t)
-	put(t, r, "a", 10)
+	mustCreateSKU(t, r, "a", 10)
 	anchor := allocator.Anchor("a", 2)
 	beforeTransfer := c.States[anchor].Bucket("a")
 	c.Pull(1-anchor, "a")

@@ -12,16 +12,16 @@ import (
 
 // defaultOfferTTL is how long offered units stay reserved for a buyer on the waitlist, unless the request sets a
 // TTL. It lets a buyer who is notified at night respond the next day.
-const offerTTL = allocator.Millis(24 * 3600 * 1000)
+const defaultOfferTTL = allocator.Millis(24 * 3600 * 1000)
 
 // JoinWaitlist adds a buyer to the waitlist of a SKU. The result is a reservation that holds no units until some
 // are offered. If units are available, it reserves them immediately. It can be rejected like ReserveAsync, and with
 // CodeWaitlistFull.
-func (r *reservations) Wait(ctx context.Context, key string, req *api.WaitlistRequest) (res allocator.Result, err error) {
-	if err := r.upgraded(); err != nil {
+func (r *reservationOps) Wait(ctx context.Context, key string, req *api.WaitlistRequest) (res allocator.Result, err error) {
+	if err := r.requireFormat4(); err != nil {
 		return res, err
 	}
-	p, err := r.reserve(&api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: api.ReserveRequest{
+	p, err := r.reserveProposal(&api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: api.ReserveRequest{
 		SKU: req.SKU, Quantity: req.Quantity, BuyerID: req.BuyerID, Reference: req.Reference, TTLSeconds: req.TTLSeconds,
 	}})
 	if err != nil {
@@ -32,13 +32,13 @@ func (r *reservations) Wait(ctx context.Context, key string, req *api.WaitlistRe
 		return res, err
 	}
 	wait := allocator.Wait(*cmd.(*allocator.Reserve))
-	wait.TTL = cmp.Or(wait.TTL, offerTTL)
-	wait.Body = r.hash.fingerprint(newBody(domainWait).
+	wait.TTL = cmp.Or(wait.TTL, defaultOfferTTL)
+	wait.Body = r.hasher.fingerprint(newBody(domainWait).
 		text(wait.BuyerID).text(wait.Reference).number(int64(wait.TTL)).lines(wait.Lines))
 	p.Command = wait.AppendTo(nil)
-	res, err = r.askAndWait(ctx, aReservation, p)
+	res, err = r.submitAndWait(ctx, priorityReservation, p)
 	if err == nil {
-		r.findPlace(ctx, &res.Reservation)
+		r.fillWaitlistPosition(ctx, &res.Reservation)
 	}
 	return res, err
 }
@@ -46,25 +46,25 @@ func (r *reservations) Wait(ctx context.Context, key string, req *api.WaitlistRe
 // The anchor shard learns of a waitlist entry on another shard a few milliseconds late, so reading the position is
 // retried.
 const (
-	placeTries = 20
-	placePause = 10 * time.Millisecond
+	maxPositionReads      = 20
+	positionRetryInterval = 10 * time.Millisecond
 )
 
 // fillWaitlistPosition sets the position of a reservation that is on a waitlist. The position stays 0 if it cannot
 // be read.
-func (r *core) findPlace(ctx context.Context, res *allocator.Reservation) {
+func (r *core) fillWaitlistPosition(ctx context.Context, res *allocator.Reservation) {
 	if cmp.Or(res.StatusNow, res.Status) != allocator.StatusWaiting {
 		return
 	}
-	ctx, end, err := r.during(ctx, aRead)
+	ctx, release, err := r.admitBlocking(ctx, priorityRead)
 	if err != nil {
 		return
 	}
-	defer end()
+	defer release()
 	sku := res.Lines[0].SKU
-	for range placeTries {
-		res.Place, err = r.dispatch.Place(ctx, allocator.Anchor(sku, r.inUse), sku, res.ID)
-		if err != nil || res.Place > 0 || !sleep.For(ctx, placePause) {
+	for range maxPositionReads {
+		res.Place, err = r.dispatcher.Place(ctx, allocator.Anchor(sku, r.anchorShards), sku, res.ID)
+		if err != nil || res.Place > 0 || !sleep.For(ctx, positionRetryInterval) {
 			return
 		}
 	}

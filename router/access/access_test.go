@@ -10,7 +10,7 @@ import (
 )
 
 // newTestCluster returns a cluster configuration with three kinds of token, and their secrets by name.
-func world() (cluster *clusterconfig.Cluster, secrets map[string]string) {
+func newTestCluster() (cluster *clusterconfig.Cluster, secrets map[string]string) {
 	cluster, secrets = &clusterconfig.Cluster{}, make(map[string]string)
 	for _, t := range []clusterconfig.Token{
 		{Name: "a_b", Role: clusterconfig.RoleAdmin}, {Name: "shop", Role: clusterconfig.RoleSell, Limit: 10}, {Name: "watch", Role: clusterconfig.RoleRead, SKUPrefix: "w:"},
@@ -22,7 +22,7 @@ func world() (cluster *clusterconfig.Cluster, secrets map[string]string) {
 }
 
 func TestFind(t *testing.T) {
-	cluster, secrets := world()
+	cluster, secrets := newTestCluster()
 	c := New(func() *clusterconfig.Cluster { return cluster }, false)
 	for name, secret := range secrets {
 		for _, scheme := range []string{"Bearer ", "bearer "} {
@@ -42,12 +42,12 @@ func TestFind(t *testing.T) {
 			t.Errorf("%s: Find returned the token %s, want nil", name, got.Name)
 		}
 	}
-	with := "Bearer " + shop
-	if n := testing.AllocsPerRun(100, func() { c.Find(with) }); n != 0 {
+	header := "Bearer " + shop
+	if n := testing.AllocsPerRun(100, func() { c.Find(header) }); n != 0 {
 		t.Errorf("Find makes %v allocations, want 0", n)
 	}
 	cluster = &clusterconfig.Cluster{Tokens: cluster.Tokens[:1]}
-	if c.Find(with) != nil || c.Find("Bearer "+secrets["a_b"]) == nil {
+	if c.Find(header) != nil || c.Find("Bearer "+secrets["a_b"]) == nil {
 		t.Error("after a token was deleted, Find must return only the remaining token, but did not")
 	}
 	if !c.Required() {
@@ -75,9 +75,9 @@ func TestRolesAndSKUs(t *testing.T) {
 }
 
 // TestRateLimit checks that a token may use one second's quota in a burst, and that each item of a batch counts.
-func TestLimit(t *testing.T) {
+func TestRateLimit(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		cluster, secrets := world()
+		cluster, secrets := newTestCluster()
 		c := New(func() *clusterconfig.Cluster { return cluster }, false)
 		take := func() (q Quota) {
 			q, _ = c.Find("Bearer " + secrets["shop"]).Take()
@@ -109,10 +109,10 @@ func TestLimit(t *testing.T) {
 
 // BenchmarkFind measures the cost of authenticating a request.
 func BenchmarkFind(b *testing.B) {
-	cluster, secrets := world()
-	c, with := New(func() *clusterconfig.Cluster { return cluster }, false), "Bearer "+secrets["watch"]
+	cluster, secrets := newTestCluster()
+	c, header := New(func() *clusterconfig.Cluster { return cluster }, false), "Bearer "+secrets["watch"]
 	b.ReportAllocs()
 	for b.Loop() {
-		c.Find(with)
+		c.Find(header)
 	}
 }

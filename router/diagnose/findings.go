@@ -34,39 +34,39 @@ const (
 
 // These constants are the names of the checks under which `stockade doctor` lists the findings.
 const (
-	nodes      = "nodes"
-	versions   = "versions"
-	shards     = "shards"
-	replicas   = "replicas"
-	zones      = "zones"
-	invariants = "invariants"
-	memory     = "memory"
+	checkNodes      = "nodes"
+	checkVersions   = "versions"
+	checkShards     = "shards"
+	checkReplicas   = "replicas"
+	checkZones      = "zones"
+	checkInvariants = "invariants"
+	checkMemory     = "memory"
 )
 
 // Findings returns the problems of a cluster, the most severe first and informational notes last. Each description
 // begins with the effect on buyers.
-func Of(v *api.Cluster) (found []api.Trouble) {
-	if out := Outage(v); out != nil {
-		found = append(found, *out)
+func Of(cluster *api.Cluster) (findings []api.Trouble) {
+	if out := Outage(cluster); out != nil {
+		findings = append(findings, *out)
 	} else {
-		found = append(found, spare(v)...)
+		findings = append(findings, failureToleranceFindings(cluster)...)
 	}
-	found = append(found, differing(v)...)
-	for i := range v.Nodes {
-		found = append(found, ofNode(&v.Nodes[i])...)
-		found = append(found, lagging(v, v.Nodes[i].ID)...)
+	findings = append(findings, divergenceFindings(cluster)...)
+	for i := range cluster.Nodes {
+		findings = append(findings, nodeFindings(&cluster.Nodes[i])...)
+		findings = append(findings, lagFindings(cluster, cluster.Nodes[i].ID)...)
 	}
-	found = append(found, mixedVersions(v)...)
-	found = append(found, ofZones(v)...)
-	for i := 0; i < len(found) && v.SalesStopped != nil; i++ {
-		found[i].What = strings.Replace(found[i].What, "Sales continue", "Sales could continue", 1)
+	findings = append(findings, upgradeFindings(cluster)...)
+	findings = append(findings, zoneFindings(cluster)...)
+	for i := 0; i < len(findings) && cluster.SalesStopped != nil; i++ {
+		findings[i].What = strings.Replace(findings[i].What, "Sales continue", "Sales could continue", 1)
 	}
-	WorstFirst(found)
-	return found
+	WorstFirst(findings)
+	return findings
 }
 
 // SortBySeverity sorts findings in place: severe problems, then warnings, then notes.
-func WorstFirst(found []api.Trouble) {
+func WorstFirst(findings []api.Trouble) {
 	rank := func(t api.Trouble) int {
 		switch {
 		case t.Severe:
@@ -76,5 +76,5 @@ func WorstFirst(found []api.Trouble) {
 		}
 		return 1
 	}
-	slices.SortStableFunc(found, func(a, b api.Trouble) int { return rank(a) - rank(b) })
+	slices.SortStableFunc(findings, func(a, b api.Trouble) int { return rank(a) - rank(b) })
 }

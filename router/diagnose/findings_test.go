@@ -10,7 +10,7 @@ import (
 )
 
 // healthyCluster is the response of GET /v1/cluster for three healthy nodes.
-const wellCluster = `{"cluster_id": "c", "failure_tolerance": 1, "format": 4, "nodes": [
+const healthyCluster = `{"cluster_id": "c", "failure_tolerance": 1, "format": 4, "nodes": [
 	{"id": "a", "alive": true, "version": "1.0", "format": 4}, {"id": "b", "alive": true, "version": "1.0", "format": 4}, {"id": "c", "alive": true, "version": "1.0", "format": 4}],
 	"shards": [
 	{"shard": 0, "leader": "a", "voters": ["a", "b", "c"], "commit_index": 9000, "replicas": [
@@ -19,18 +19,18 @@ const wellCluster = `{"cluster_id": "c", "failure_tolerance": 1, "format": 4, "n
 	{"shard": 1, "leader": "b", "voters": ["a", "b", "c"], "commit_index": 7, "replicas": [{"node": "a"}, {"node": "b"}, {"node": "c"}]}]}`
 
 // TestFindings applies one problem at a time to a healthy cluster and checks the findings.
-func TestOf(t *testing.T) {
-	down := func(v *api.Cluster, ids string) {
-		for i := range v.Nodes {
-			if strings.Contains(ids, v.Nodes[i].ID) {
-				v.Nodes[i].Alive, v.FailureTolerance = false, 0
-				v.Nodes[i].Seen = api.Time(100 - i)
+func TestFindings(t *testing.T) {
+	down := func(cluster *api.Cluster, ids string) {
+		for i := range cluster.Nodes {
+			if strings.Contains(ids, cluster.Nodes[i].ID) {
+				cluster.Nodes[i].Alive, cluster.FailureTolerance = false, 0
+				cluster.Nodes[i].Seen = api.Time(100 - i)
 			}
 		}
 	}
-	leaderless := func(v *api.Cluster, shards ...int) {
+	leaderless := func(cluster *api.Cluster, shards ...int) {
 		for _, i := range shards {
-			v.Shards[i].Leader = nil
+			cluster.Shards[i].Leader = nil
 		}
 	}
 	for name, c := range map[string]struct {
@@ -38,50 +38,57 @@ func TestOf(t *testing.T) {
 		// The severity, the check and the start of the description of each finding.
 		want []string
 	}{
-		"healthy":                        {func(*api.Cluster) {}, nil},
-		"a single-node cluster":          {func(v *api.Cluster) { v.Nodes, v.Shards, v.FailureTolerance = v.Nodes[:1], nil, 0 }, nil},
-		"a node is down":                 {func(v *api.Cluster) { down(v, "b") }, []string{"warning nodes Sales continue, but node b is down."}},
-		"an election":                    {func(v *api.Cluster) { leaderless(v, 0) }, []string{"severe shards Sales are unavailable on 1 of 2 active shards: shard 0 has no leader."}},
-		"a node is down and led a shard": {func(v *api.Cluster) { down(v, "b"); leaderless(v, 1) }, []string{"severe nodes Sales are unavailable on 1 of 2 active shards: node b is down, and shard 1 has no leader."}},
-		"majority lost":                  {func(v *api.Cluster) { down(v, "bc"); leaderless(v, 0, 1) }, []string{"severe nodes All sales are unavailable: nodes b and c are down."}},
-		"idle shard without a leader": {func(v *api.Cluster) { v.Shards[1].Idle = true; leaderless(v, 1) },
+		"healthy": {func(*api.Cluster) {}, nil},
+		"a single-node cluster": {func(cluster *api.Cluster) {
+			cluster.Nodes, cluster.Shards, cluster.FailureTolerance = cluster.Nodes[:1], nil, 0
+		}, nil},
+		"a node is down":                 {func(cluster *api.Cluster) { down(cluster, "b") }, []string{"warning nodes Sales continue, but node b is down."}},
+		"an election":                    {func(cluster *api.Cluster) { leaderless(cluster, 0) }, []string{"severe shards Sales are unavailable on 1 of 2 active shards: shard 0 has no leader."}},
+		"a node is down and led a shard": {func(cluster *api.Cluster) { down(cluster, "b"); leaderless(cluster, 1) }, []string{"severe nodes Sales are unavailable on 1 of 2 active shards: node b is down, and shard 1 has no leader."}},
+		"majority lost":                  {func(cluster *api.Cluster) { down(cluster, "bc"); leaderless(cluster, 0, 1) }, []string{"severe nodes All sales are unavailable: nodes b and c are down."}},
+		"idle shard without a leader": {func(cluster *api.Cluster) { cluster.Shards[1].Idle = true; leaderless(cluster, 1) },
 			[]string{"warning shards Sales continue, but backups are unavailable: shard 1 has no leader."}},
-		"a replica is being rebuilt": {func(v *api.Cluster) { v.FailureTolerance = 0 }, []string{"warning shards Sales continue, but any node failure would interrupt them"}},
-		"a replica lags": {func(v *api.Cluster) { v.Shards[0].Replicas[1].AppliedIndex = 9000 - FarBehind - 1 },
+		"a replica is being rebuilt": {func(cluster *api.Cluster) { cluster.FailureTolerance = 0 }, []string{"warning shards Sales continue, but any node failure would interrupt them"}},
+		"a replica lags": {func(cluster *api.Cluster) { cluster.Shards[0].Replicas[1].AppliedIndex = 9000 - FarBehind - 1 },
 			[]string{"warning replicas Sales continue, but node b is too far behind to take over from another node: it has 513 unapplied log entries in shard 0."}},
-		"a replica lags a little": {func(v *api.Cluster) { v.Shards[0].Replicas[1].AppliedIndex = 9000 - FarBehind }, nil},
-		"replicas differ": {func(v *api.Cluster) { v.Shards[0].Replicas[0].Hash = "03" },
+		"a replica lags a little": {func(cluster *api.Cluster) { cluster.Shards[0].Replicas[1].AppliedIndex = 9000 - FarBehind }, nil},
+		"replicas differ": {func(cluster *api.Cluster) { cluster.Shards[0].Replicas[0].Hash = "03" },
 			[]string{"severe invariants Responses may be incorrect: the replicas of shard 0 on a and b have different states"}},
-		"a node exited with a fault": {func(v *api.Cluster) { v.Nodes[1].Fault = &api.Fault{Reason: "shard 3: it is damaged"} },
+		"a node exited with a fault": {func(cluster *api.Cluster) { cluster.Nodes[1].Fault = &api.Fault{Reason: "shard 3: it is damaged"} },
 			[]string{"severe invariants Node b exited to avoid returning incorrect results: shard 3: it is damaged."}},
-		"a disk is damaged": {func(v *api.Cluster) { down(v, "b"); v.Nodes[1].Fault = &api.Fault{Reason: "it is damaged", Data: true} },
+		"a disk is damaged": {func(cluster *api.Cluster) {
+			down(cluster, "b")
+			cluster.Nodes[1].Fault = &api.Fault{Reason: "it is damaged", Data: true}
+		},
 			[]string{"severe nodes Node b exited to avoid returning incorrect results: it is damaged.", "warning nodes Sales continue, but node b is down."}},
-		"memory fills":      {func(v *api.Cluster) { v.Nodes[0].MemoryUsed = 0.8 }, []string{"warning memory Sales continue, but node a is using 80% of the memory that is available for its data."}},
-		"memory is full":    {func(v *api.Cluster) { v.Nodes[0].MemoryUsed = 1 }, []string{"severe memory New reservations are rejected: node a has reached its memory limit."}},
-		"a node is drained": {func(v *api.Cluster) { v.Nodes[2].State = "drained" }, []string{"warning nodes Sales continue, but node c is drained"}},
-		"an upgrade": {func(v *api.Cluster) { v.Nodes[2].Version, v.Nodes[2].Format = "1.1", 5 },
+		"memory fills":      {func(cluster *api.Cluster) { cluster.Nodes[0].MemoryUsed = 0.8 }, []string{"warning memory Sales continue, but node a is using 80% of the memory that is available for its data."}},
+		"memory is full":    {func(cluster *api.Cluster) { cluster.Nodes[0].MemoryUsed = 1 }, []string{"severe memory New reservations are rejected: node a has reached its memory limit."}},
+		"a node is drained": {func(cluster *api.Cluster) { cluster.Nodes[2].State = "drained" }, []string{"warning nodes Sales continue, but node c is drained"}},
+		"an upgrade": {func(cluster *api.Cluster) { cluster.Nodes[2].Version, cluster.Nodes[2].Format = "1.1", 5 },
 			[]string{"warning versions Sales continue during an upgrade: 1.0 runs on a, b; 1.1 runs on c; the cluster stays on format 4 until all nodes support format 5 (waiting for a; b)."}},
-		"an upgrade that can be finished": {func(v *api.Cluster) { v.Format, v.Nodes[0].MemoryUsed = 3, 0.8 },
+		"an upgrade that can be finished": {func(cluster *api.Cluster) { cluster.Format, cluster.Nodes[0].MemoryUsed = 3, 0.8 },
 			[]string{"warning memory", "note versions Sales continue, and the upgrade is ready to finalize"}},
-		"a node is down meanwhile": {func(v *api.Cluster) { v.Format = 3; down(v, "b") },
+		"a node is down meanwhile": {func(cluster *api.Cluster) { cluster.Format = 3; down(cluster, "b") },
 			[]string{"warning nodes", "warning versions Sales continue during an upgrade: the cluster stays on format 3 until all nodes support format 4 (waiting for b, which is unreachable)."}},
-		"two replicas in a zone": {func(v *api.Cluster) { v.Nodes[0].Zone, v.Nodes[1].Zone, v.Nodes[2].Zone = "x", "y", "y" },
+		"two replicas in a zone": {func(cluster *api.Cluster) {
+			cluster.Nodes[0].Zone, cluster.Nodes[1].Zone, cluster.Nodes[2].Zone = "x", "y", "y"
+		},
 			[]string{"warning zones Sales continue, but a failure of zone y would interrupt them: shards 0-1 would lose quorum."}},
-		"no zone": {func(v *api.Cluster) { v.Nodes[1].Zone = "x" }, []string{"warning zones Sales continue, but a zone failure could interrupt them. Some nodes have a zone, but these do not: a, c."}},
-		"the worst first": {func(v *api.Cluster) { v.Nodes[0].MemoryUsed, v.Nodes[1].MemoryUsed = 0.9, 1 },
+		"no zone": {func(cluster *api.Cluster) { cluster.Nodes[1].Zone = "x" }, []string{"warning zones Sales continue, but a zone failure could interrupt them. Some nodes have a zone, but these do not: a, c."}},
+		"the worst first": {func(cluster *api.Cluster) { cluster.Nodes[0].MemoryUsed, cluster.Nodes[1].MemoryUsed = 0.9, 1 },
 			[]string{"severe memory New reservations are rejected", "warning memory"}},
 	} {
-		var v api.Cluster
-		if err := json.Unmarshal([]byte(wellCluster), &v); err != nil {
+		var cluster api.Cluster
+		if err := json.Unmarshal([]byte(healthyCluster), &cluster); err != nil {
 			t.Fatal(err)
 		}
-		c.change(&v)
-		found := Of(&v)
-		if len(found) != len(c.want) {
-			t.Errorf("%s: the findings are %+v, want %q", name, found, c.want)
+		c.change(&cluster)
+		findings := Of(&cluster)
+		if len(findings) != len(c.want) {
+			t.Errorf("%s: the findings are %+v, want %q", name, findings, c.want)
 			continue
 		}
-		for i, f := range found {
+		for i, f := range findings {
 			level := "warning"
 			switch {
 			case f.Severe:
@@ -100,30 +107,30 @@ func TestOf(t *testing.T) {
 }
 
 // TestOutageStartTime checks that an outage dates from the loss of the leader, not from the first node failure.
-func TestSince(t *testing.T) {
+func TestOutageStartTime(t *testing.T) {
 	leader := "a"
-	v := api.Cluster{Nodes: []api.Node{{ID: "a", Alive: true}, {ID: "b", Seen: 10}, {ID: "c", Seen: 50}}, Shards: []api.Shard{{Voters: []string{"a", "b", "c"}, LeaderSince: 51}}}
-	if got := Outage(&v).Since; got != 51 {
+	cluster := api.Cluster{Nodes: []api.Node{{ID: "a", Alive: true}, {ID: "b", Seen: 10}, {ID: "c", Seen: 50}}, Shards: []api.Shard{{Voters: []string{"a", "b", "c"}, LeaderSince: 51}}}
+	if got := Outage(&cluster).Since; got != 51 {
 		t.Errorf("without a leader, the outage starts at %d, want 51", got)
 	}
-	v.Shards[0].Leader = &leader
-	if got := Outage(&v).Since; got != 10 {
+	cluster.Shards[0].Leader = &leader
+	if got := Outage(&cluster).Since; got != 10 {
 		t.Errorf("with a leader, the outage starts at %d, want 10", got)
 	}
 }
 
 // TestOutageWithLostLogs checks the advice for a shard in which too many replicas have lost their logs to hold an
 // election.
-func TestAllJournalsMovedAway(t *testing.T) {
-	v := api.Cluster{Shards: []api.Shard{{Replicas: []api.Replica{{Node: "a"}, {Node: "b", Rebuilding: true}, {Node: "c", Rebuilding: true}}}}}
-	if out := Outage(&v); !strings.Contains(out.Do, "put back") || len(out.Nodes) != 2 {
+func TestOutageWithLostLogs(t *testing.T) {
+	cluster := api.Cluster{Shards: []api.Shard{{Replicas: []api.Replica{{Node: "a"}, {Node: "b", Rebuilding: true}, {Node: "c", Rebuilding: true}}}}}
+	if out := Outage(&cluster); !strings.Contains(out.Do, "put back") || len(out.Nodes) != 2 {
 		t.Errorf("Outage returned %+v, want advice to put back the directories of 2 nodes", out)
 	}
 }
 
 // TestOutageMentionsNetwork checks that the advice covers a network partition, which other nodes cannot distinguish
 // from a stopped node.
-func TestWhoIsDownMayBeCutOff(t *testing.T) {
+func TestOutageMentionsNetwork(t *testing.T) {
 	if out := Outage(&api.Cluster{Nodes: []api.Node{{ID: "a", Alive: true}, {ID: "b"}}}); !strings.Contains(out.Do, "check its network") {
 		t.Errorf("Outage returned %+v, want advice to check the network", out)
 	}

@@ -9,14 +9,14 @@ import (
 )
 
 // startNodeCommand starts a node that was installed as docs/operations/deployment.md describes.
-const startNode = "systemctl start stockade@node"
+const startNodeCommand = "systemctl start stockade@node"
 
 // SpareVoters returns how many more voters of a shard can fail before it loses its quorum. The result is negative
 // if the shard has no quorum.
-func Spare(v *api.Cluster, s *api.Shard) int {
+func Spare(cluster *api.Cluster, s *api.Shard) int {
 	spare := -(len(s.Voters)/2 + 1)
-	for i := range v.Nodes {
-		if v.Nodes[i].Alive && slices.Contains(s.Voters, v.Nodes[i].ID) {
+	for i := range cluster.Nodes {
+		if cluster.Nodes[i].Alive && slices.Contains(s.Voters, cluster.Nodes[i].ID) {
 			spare++
 		}
 	}
@@ -24,97 +24,97 @@ func Spare(v *api.Cluster, s *api.Shard) int {
 }
 
 // ActiveShards returns the active shards, which always come first in the list.
-func Selling(v *api.Cluster) []api.Shard {
-	idle := slices.IndexFunc(v.Shards, func(s api.Shard) bool { return s.Idle })
+func Selling(cluster *api.Cluster) []api.Shard {
+	idle := slices.IndexFunc(cluster.Shards, func(s api.Shard) bool { return s.Idle })
 	if idle < 0 {
-		return v.Shards
+		return cluster.Shards
 	}
-	return v.Shards[:idle]
+	return cluster.Shards[:idle]
 }
 
 // Outage returns one finding that names the nodes that are down, the shards without a leader, and the effect on
 // buyers. One finding is enough, because shards that lack a leader at the same time do so for the same reason. It
 // returns nil if there is no outage.
-func Outage(v *api.Cluster) *api.Trouble {
-	down, t := silent(v)
-	without := leaderless(v)
-	if len(down)+len(without) == 0 {
+func Outage(cluster *api.Cluster) *api.Trouble {
+	down, finding := downNodes(cluster)
+	leaderless := leaderlessShards(cluster)
+	if len(down)+len(leaderless) == 0 {
 		return nil
 	}
-	selling := Selling(v)
-	waiting := 0 // The number of active shards without a leader.
+	active := Selling(cluster)
+	activeLeaderless := 0 // The number of active shards without a leader.
 	since := api.Time(0)
-	for _, s := range without {
-		since = earlier(since, s.LeaderSince)
+	for _, s := range leaderless {
+		since = earlierKnownTime(since, s.LeaderSince)
 		if !s.Idle {
-			waiting++
+			activeLeaderless++
 		}
 	}
 	// Prefer the loss of a leader, because a node may have been down long before.
 	if since != 0 {
-		t.Since = since
+		finding.Since = since
 	}
 	switch {
-	case waiting > 0 && waiting == len(selling):
-		t.Severe, t.What = true, "All sales are unavailable: "
-	case waiting > 0:
-		t.Severe, t.What = true, fmt.Sprintf("Sales are unavailable on %d of %d active shards: ", waiting, len(selling))
-	case len(without) > 0:
-		t.What = "Sales continue, but backups are unavailable: "
+	case activeLeaderless > 0 && activeLeaderless == len(active):
+		finding.Severe, finding.What = true, "All sales are unavailable: "
+	case activeLeaderless > 0:
+		finding.Severe, finding.What = true, fmt.Sprintf("Sales are unavailable on %d of %d active shards: ", activeLeaderless, len(active))
+	case len(leaderless) > 0:
+		finding.What = "Sales continue, but backups are unavailable: "
 	default:
-		t.What = "Sales continue, but "
+		finding.What = "Sales continue, but "
 	}
-	t.What += cause(v, down, without) + "."
-	t.Runbook = "StockadeDown"
-	if len(without) > 0 {
-		t.Runbook = "StockadeShardWithoutLeader"
+	finding.What += describeOutage(cluster, down, leaderless) + "."
+	finding.Runbook = "StockadeDown"
+	if len(leaderless) > 0 {
+		finding.Runbook = "StockadeShardWithoutLeader"
 	}
-	advise(t, v, down, without)
-	return t
+	addOutageAdvice(finding, cluster, down, leaderless)
+	return finding
 }
 
 // addOutageAdvice fills in the check, the affected nodes, the command and the advice of an outage finding.
-func advise(t *api.Trouble, v *api.Cluster, down []string, without []*api.Shard) {
-	if empty := emptied(without); empty != nil {
-		t.Check = shards
-		t.Nodes = empty
-		t.Command = "ls /var/lib/stockade"
-		t.Do = "Too many replicas have lost their logs to elect a leader that could rebuild them. Stop these nodes, put back the directories that were moved away, and start the nodes. If those directories are lost, restore a backup."
+func addOutageAdvice(finding *api.Trouble, cluster *api.Cluster, down []string, leaderless []*api.Shard) {
+	if empty := nodesBlockingElection(leaderless); empty != nil {
+		finding.Check = checkShards
+		finding.Nodes = empty
+		finding.Command = "ls /var/lib/stockade"
+		finding.Do = "Too many replicas have lost their logs to elect a leader that could rebuild them. Stop these nodes, put back the directories that were moved away, and start the nodes. If those directories are lost, restore a backup."
 		return
 	}
 	if len(down) == 0 {
-		t.Check = shards
-		t.Nodes = without[0].Voters
-		t.Command = "journalctl -u stockade@node -n 100"
-		t.Do = "A new leader is normally elected within two seconds. If this persists, check the node logs, and check whether fsync takes longer than 0.2 s."
+		finding.Check = checkShards
+		finding.Nodes = leaderless[0].Voters
+		finding.Command = "journalctl -u stockade@node -n 100"
+		finding.Do = "A new leader is normally elected within two seconds. If this persists, check the node logs, and check whether fsync takes longer than 0.2 s."
 		return
 	}
-	t.Check = nodes
-	t.Nodes = down
-	t.Command = startNode
-	if slices.ContainsFunc(v.Nodes, func(n api.Node) bool { return !n.Alive && n.Fault != nil && n.Fault.Data }) {
-		t.Command = "journalctl -u stockade@node -n 100" // A node with damaged data would exit again after a start.
+	finding.Check = checkNodes
+	finding.Nodes = down
+	finding.Command = startNodeCommand
+	if slices.ContainsFunc(cluster.Nodes, func(n api.Node) bool { return !n.Alive && n.Fault != nil && n.Fault.Data }) {
+		finding.Command = "journalctl -u stockade@node -n 100" // A node with damaged data would exit again after a start.
 	}
 	switch {
-	case slices.ContainsFunc(without, func(s *api.Shard) bool { return Spare(v, s) < 0 }):
-		t.Do = "Start the nodes that are down, and replace any node that has lost its disk. If they are already running, the network is partitioned, and the other side may still be serving sales."
+	case slices.ContainsFunc(leaderless, func(s *api.Shard) bool { return Spare(cluster, s) < 0 }):
+		finding.Do = "Start the nodes that are down, and replace any node that has lost its disk. If they are already running, the network is partitioned, and the other side may still be serving sales."
 		return
-	case len(without) > 0:
-		t.Do = "The remaining nodes take over within two seconds if they can reach each other."
-	case v.FailureTolerance == 0:
-		t.Do = "One more node failure will interrupt sales."
+	case len(leaderless) > 0:
+		finding.Do = "The remaining nodes take over within two seconds if they can reach each other."
+	case cluster.FailureTolerance == 0:
+		finding.Do = "One more node failure will interrupt sales."
 	default:
-		t.Do = fmt.Sprintf("Additional node failures that can be tolerated: %d.", v.FailureTolerance)
+		finding.Do = fmt.Sprintf("Additional node failures that can be tolerated: %d.", cluster.FailureTolerance)
 	}
-	if t.Command == startNode {
-		t.Do += " If a node is reported down but is running, check its network."
+	if finding.Command == startNodeCommand {
+		finding.Do += " If a node is reported down but is running, check its network."
 	}
 }
 
 // nodesBlockingElection finds a shard in which so many replicas have lost their logs that no leader can be elected
 // to rebuild them. It returns the nodes of those replicas, or nil.
-func emptied(without []*api.Shard) []string {
-	for _, s := range without {
+func nodesBlockingElection(leaderless []*api.Shard) []string {
+	for _, s := range leaderless {
 		var empty []string
 		for _, r := range s.Replicas {
 			if r.Rebuilding {
@@ -130,52 +130,52 @@ func emptied(without []*api.Shard) []string {
 
 // downNodes returns the nodes that do not respond, and a new finding that is dated to the earliest of their
 // failures.
-func silent(v *api.Cluster) (down []string, t *api.Trouble) {
-	t = new(api.Trouble)
-	for i := range v.Nodes {
-		if n := &v.Nodes[i]; !n.Alive {
+func downNodes(cluster *api.Cluster) (down []string, finding *api.Trouble) {
+	finding = new(api.Trouble)
+	for i := range cluster.Nodes {
+		if n := &cluster.Nodes[i]; !n.Alive {
 			down = append(down, n.ID)
-			t.Since = earlier(t.Since, n.Seen)
+			finding.Since = earlierKnownTime(finding.Since, n.Seen)
 		}
 	}
-	return down, t
+	return down, finding
 }
 
-func leaderless(v *api.Cluster) (without []*api.Shard) {
-	for i := range v.Shards {
-		if v.Shards[i].Leader == nil {
-			without = append(without, &v.Shards[i])
+func leaderlessShards(cluster *api.Cluster) (leaderless []*api.Shard) {
+	for i := range cluster.Shards {
+		if cluster.Shards[i].Leader == nil {
+			leaderless = append(leaderless, &cluster.Shards[i])
 		}
 	}
-	return without
+	return leaderless
 }
 
 // describeOutage names the nodes that are down and the shards without a leader. It omits the shards if nodes are
 // down and no shard has a leader.
-func cause(v *api.Cluster, down []string, without []*api.Shard) string {
-	var words []string
+func describeOutage(cluster *api.Cluster, down []string, leaderless []*api.Shard) string {
+	var clauses []string
 	switch last := len(down) - 1; {
 	case last == 0:
-		words = append(words, "node "+down[0]+" is down")
+		clauses = append(clauses, "node "+down[0]+" is down")
 	case last > 0:
-		words = append(words, "nodes "+strings.Join(down[:last], ", ")+" and "+down[last]+" are down")
+		clauses = append(clauses, "nodes "+strings.Join(down[:last], ", ")+" and "+down[last]+" are down")
 	}
-	if n := len(without); n > 0 && (len(down) == 0 || n < len(v.Shards)) {
+	if n := len(leaderless); n > 0 && (len(down) == 0 || n < len(cluster.Shards)) {
 		ids := make([]int, n)
-		for i, s := range without {
+		for i, s := range leaderless {
 			ids[i] = s.Shard
 		}
 		has := " has no leader"
 		if n > 1 {
 			has = " have no leader"
 		}
-		words = append(words, api.ShardList(ids)+has)
+		clauses = append(clauses, api.ShardList(ids)+has)
 	}
-	return strings.Join(words, ", and ")
+	return strings.Join(clauses, ", and ")
 }
 
 // earlierKnownTime returns the earlier of two times. It ignores a time of 0, which means unknown.
-func earlier(a, b api.Time) api.Time {
+func earlierKnownTime(a, b api.Time) api.Time {
 	if a == 0 || b != 0 && b < a {
 		return b
 	}

@@ -8,12 +8,12 @@ import (
 
 // failureToleranceFindings reports that one node failure would interrupt sales although all nodes are up. It
 // ignores clusters of one or two nodes, which can never tolerate a failure.
-func spare(v *api.Cluster) []api.Trouble {
-	if v.FailureTolerance > 0 || len(v.Nodes) < 3 {
+func failureToleranceFindings(cluster *api.Cluster) []api.Trouble {
+	if cluster.FailureTolerance > 0 || len(cluster.Nodes) < 3 {
 		return nil
 	}
 	return []api.Trouble{{
-		Check: shards, Command: "stockade cluster status", Runbook: "StockadeNoneMayFail",
+		Check: checkShards, Command: "stockade cluster status", Runbook: "StockadeNoneMayFail",
 		What: "Sales continue, but any node failure would interrupt them: a shard has too few voting replicas.",
 		Do:   "Do not restart any node until the replicas have caught up.",
 	}}
@@ -23,15 +23,15 @@ func spare(v *api.Cluster) []api.Trouble {
 func Lag(committed, applied uint64) uint64 { return committed - min(applied, committed) }
 
 // lagFindings reports the shards in which a node's replica is more than MaxReplicaLag entries behind.
-func lagging(v *api.Cluster, node string) []api.Trouble {
+func lagFindings(cluster *api.Cluster, node string) []api.Trouble {
 	var behind []int
-	lacks := uint64(0)
-	for i := range v.Shards {
-		s := &v.Shards[i]
+	totalLag := uint64(0)
+	for i := range cluster.Shards {
+		s := &cluster.Shards[i]
 		for _, r := range s.Replicas {
 			if lag := Lag(s.CommitIndex, r.AppliedIndex); r.Node == node && s.Leader != nil && lag > FarBehind {
 				behind = append(behind, s.Shard)
-				lacks += lag
+				totalLag += lag
 			}
 		}
 	}
@@ -39,16 +39,16 @@ func lagging(v *api.Cluster, node string) []api.Trouble {
 		return nil
 	}
 	return []api.Trouble{{
-		Check: replicas, Nodes: []string{node}, Command: "stockade doctor --data-dir /var/lib/stockade", Runbook: "StockadeFollowerBehind",
-		What: fmt.Sprintf("Sales continue, but node %s is too far behind to take over from another node: it has %d unapplied log entries in %s.", node, lacks, api.ShardList(behind)),
+		Check: checkReplicas, Nodes: []string{node}, Command: "stockade doctor --data-dir /var/lib/stockade", Runbook: "StockadeFollowerBehind",
+		What: fmt.Sprintf("Sales continue, but node %s is too far behind to take over from another node: it has %d unapplied log entries in %s.", node, totalLag, api.ShardList(behind)),
 		Do:   "The node normally catches up automatically. If the lag grows, check its disk and network.",
 	}}
 }
 
 // divergenceFindings reports replicas that have different state hashes after applying the same commands.
-func differing(v *api.Cluster) (found []api.Trouble) {
-	for i := range v.Shards {
-		s := &v.Shards[i]
+func divergenceFindings(cluster *api.Cluster) (findings []api.Trouble) {
+	for i := range cluster.Shards {
+		s := &cluster.Shards[i]
 		first := make(map[uint64]*api.Replica) // The key is the number of applied commands.
 		for j := range s.Replicas {
 			r := &s.Replicas[j]
@@ -61,16 +61,16 @@ func differing(v *api.Cluster) (found []api.Trouble) {
 				continue
 			}
 			// Suggest replacing a follower, because clients have seen the leader's state.
-			wrong := r.Node
-			if s.Leader != nil && *s.Leader == wrong {
-				wrong = other.Node
+			suspect := r.Node
+			if s.Leader != nil && *s.Leader == suspect {
+				suspect = other.Node
 			}
-			found = append(found, api.Trouble{
-				Check: invariants, Severe: true, Command: "stockade cluster replace " + wrong, Runbook: "StockadeInvariantViolated",
+			findings = append(findings, api.Trouble{
+				Check: checkInvariants, Severe: true, Command: "stockade cluster replace " + suspect, Runbook: "StockadeInvariantViolated",
 				What: fmt.Sprintf("Responses may be incorrect: the replicas of shard %d on %s and %s have different states after applying the same commands.", s.Shard, other.Node, r.Node),
 				Do:   "The cause is a bug or disk corruption. Preserve both data directories, and replace the node that is not the shard's leader.",
 			})
 		}
 	}
-	return found
+	return findings
 }

@@ -10,16 +10,16 @@ import (
 )
 
 // instantHandler responds immediately, like a router that rejects a request from its cached levels.
-type instant struct{ body []byte }
+type instantHandler struct{ body []byte }
 
-func (h *instant) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (h *instantHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(io.Discard, r.Body)
 	w.Header()["Content-Type"] = []string{"application/json"}
 	w.WriteHeader(http.StatusConflict)
 	_, _ = w.Write(h.body)
 }
 
-func (h *instant) ServeAsync(x *Exchange) bool {
+func (h *instantHandler) ServeAsync(x *Exchange) bool {
 	x.Response.AddHeader("Content-Type", "application/json")
 	x.Response.Status = http.StatusConflict
 	x.Response.Body = append(x.Response.Body, h.body...)
@@ -32,19 +32,19 @@ func (h *instant) ServeAsync(x *Exchange) bool {
 func BenchmarkRequest(b *testing.B) {
 	const request = "POST /v1/reservations HTTP/1.1\r\nHost: 127.0.0.1:8400\r\nContent-Type: application/json\r\n" +
 		"Idempotency-Key: 0190a1b2-0000-7000-8000-000000000000\r\nContent-Length: 27\r\n\r\n" + `{"sku":"demo","quantity":1}`
-	h := &instant{body: make([]byte, 300)}
+	h := &instantHandler{body: make([]byte, 300)}
 	secure, _ := newTLSTransport(b, false)
-	servers := map[string]func(b *testing.B) *serving{
-		"loops":          func(b *testing.B) *serving { return transport{}.serve(b, limits(h), 1) },
-		"loops with TLS": func(b *testing.B) *serving { return secure.serve(b, limits(h), 1) },
-		"nethttp":        func(b *testing.B) *serving { return transport{}.serveNetHTTP(b, limits(h)) },
+	servers := map[string]func(b *testing.B) *testServer{
+		"loops":          func(b *testing.B) *testServer { return transport{}.serve(b, newHTTPServer(h), 1) },
+		"loops with TLS": func(b *testing.B) *testServer { return secure.serve(b, newHTTPServer(h), 1) },
+		"nethttp":        func(b *testing.B) *testServer { return transport{}.serveNetHTTP(b, newHTTPServer(h)) },
 	}
 	for name, server := range servers {
 		b.Run(name, func(b *testing.B) {
 			c := server(b).dial(b)
 			send(b, c, request)
-			answer := make([]byte, 1<<10)
-			n, err := c.Read(answer) // All responses have the same length.
+			response := make([]byte, 1<<10)
+			n, err := c.Read(response) // All responses have the same length.
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -2,22 +2,22 @@ package eventloop
 
 import "errors"
 
-var errChunks = errors.New("malformed chunked encoding")
+var errMalformedChunks = errors.New("malformed chunked encoding")
 
 // chunkScanner finds the end of a chunked body while its bytes are forwarded. Like parseHead, it requires CR LF
 // line endings. The zero value is at the start of a body.
-type chunks struct {
-	part chunkPart
-	size uint64 // The size of the current chunk, or its remaining bytes.
+type chunkScanner struct {
+	state chunkState
+	size  uint64 // The size of the current chunk, or its remaining bytes.
 	// The length so far of the chunk's size and extension, or of all trailers.
-	chars int
+	framingLen int
 }
 
 // chunkState is the part of a chunked body that the scanner expects next.
-type chunkPart uint8
+type chunkState uint8
 
 const (
-	chunkSize chunkPart = iota
+	chunkSize chunkState = iota
 	chunkExtension
 	chunkSizeLF
 	chunkData
@@ -34,24 +34,24 @@ const (
 const (
 	maxSizeDigits = 15 // This many hexadecimal digits exceed the size of any body.
 	// maxIgnoredBytes limits the length of a chunk's extension, and of all trailers. The server ignores both.
-	maxUseless = 1024
+	maxIgnoredBytes = 1024
 )
 
 // scan returns how many bytes of b belong to the body. The body has ended if the result is less than len(b), or if
 // c.state is chunksEnd.
-func (c *chunks) take(b []byte) (n int, err error) {
-	for n < len(b) && c.part != chunksEnd {
-		if c.part == chunkData {
+func (c *chunkScanner) scan(b []byte) (n int, err error) {
+	for n < len(b) && c.state != chunksEnd {
+		if c.state == chunkData {
 			step := min(uint64(len(b)-n), c.size)
 			n += int(step)
 			c.size -= step
 			if c.size == 0 {
-				c.part = chunkDataCR
+				c.state = chunkDataCR
 			}
 			continue
 		}
-		if !c.next(b[n]) {
-			return n, errChunks
+		if !c.scanFramingByte(b[n]) {
+			return n, errMalformedChunks
 		}
 		n++
 	}
@@ -59,75 +59,75 @@ func (c *chunks) take(b []byte) (n int, err error) {
 }
 
 // scanFramingByte processes a byte outside the chunks' data. It returns false if the byte is invalid.
-func (c *chunks) next(char byte) bool {
-	switch c.part {
+func (c *chunkScanner) scanFramingByte(char byte) bool {
+	switch c.state {
 	case chunkSize:
-		return c.digit(char)
+		return c.scanSizeByte(char)
 	case chunkExtension, trailerLine:
 		if char == '\r' {
-			c.part++
+			c.state++
 			return true
 		}
-		c.chars++
-		return c.chars <= maxUseless && classes[char]&isText != 0
+		c.framingLen++
+		return c.framingLen <= maxIgnoredBytes && charClasses[char]&textChar != 0
 	case chunkSizeLF:
-		c.chars = 0
-		c.part = chunkData
+		c.framingLen = 0
+		c.state = chunkData
 		if c.size == 0 {
-			c.part = trailerStart
+			c.state = trailerStart
 		}
 		return char == '\n'
 	case chunkDataCR:
-		c.part = chunkDataLF
+		c.state = chunkDataLF
 		return char == '\r'
 	case chunkDataLF:
-		c.part = chunkSize
+		c.state = chunkSize
 		return char == '\n'
 	case trailerStart:
-		c.part = trailerName
+		c.state = trailerName
 		if char == '\r' {
-			c.part = lastLF
+			c.state = lastLF
 			return true
 		}
-		return classes[char]&isToken != 0
+		return charClasses[char]&tokenChar != 0
 	case trailerName:
 		if char == ':' {
-			c.part = trailerLine
+			c.state = trailerLine
 			return true
 		}
-		c.chars++
-		return c.chars <= maxUseless && classes[char]&isToken != 0
+		c.framingLen++
+		return c.framingLen <= maxIgnoredBytes && charClasses[char]&tokenChar != 0
 	case trailerLF:
-		c.part = trailerStart
+		c.state = trailerStart
 		return char == '\n'
 	default: // lastLF
-		c.part = chunksEnd
+		c.state = chunksEnd
 		return char == '\n'
 	}
 }
 
 // scanSizeByte processes a digit of a chunk's size, or the byte that ends the size. It returns false if the byte is
 // invalid.
-func (c *chunks) digit(char byte) bool {
+func (c *chunkScanner) scanSizeByte(char byte) bool {
 	var value byte
 	switch {
 	case char >= '0' && char <= '9':
 		value = char - '0'
 	case char|0x20 >= 'a' && char|0x20 <= 'f':
 		value = char | 0x20 - 'a' + 10
-	case char == ';' && c.chars > 0:
-		c.part = chunkExtension
+	case char == ';' && c.framingLen > 0:
+		c.state = chunkExtension
 		return true
-	case char == '\r' && c.chars > 0:
-		c.part = chunkSizeLF
+	case char == '\r' && c.framingLen > 0:
+		c.state = chunkSizeLF
 		return true
 	default:
 		return false
 	}
-	if c.chars == 0 {
+	if c.framingLen == 0 {
 		c.size = 0
 	}
-	c.chars++
+	c.framingLen++
 	c.size = c.size<<4 | uint64(value)
-	return c.chars <= maxSizeDigits
+	return c.framingLen <= maxSizeDigits
 }

@@ -31,21 +31,21 @@ const maxReadsPerTurn = 8
 const (
 	// bodyWaitTimeout is how long a loop waits for the rest of a body before it lends the connection to net/http,
 	// whose handler can report what is missing.
-	bodyPatience = time.Second
+	bodyWaitTimeout = time.Second
 	// lingerTimeout is how long a client may take to read the response to a malformed request, as in net/http.
-	lingering = 500 * time.Millisecond
+	lingerTimeout = 500 * time.Millisecond
 )
 
 // connState is the event for which a connection is waiting.
-type state uint8
+type connState uint8
 
 const (
-	reading  state = iota // Waiting for a request, or the rest of one.
-	deciding              // Waiting for the handler's response.
-	writing               // Waiting for the client to receive the response.
-	lending               // Waiting for net/http to return the connection.
-	refused               // Waiting for the client to read the response to a malformed request.
-	closed
+	stateReading   connState = iota // Waiting for a request, or the rest of one.
+	stateHandling                   // Waiting for the handler's response.
+	stateWriting                    // Waiting for the client to receive the response.
+	stateLent                       // Waiting for net/http to return the connection.
+	stateLingering                  // Waiting for the client to read the response to a malformed request.
+	stateClosed
 )
 
 // conn is a client connection. Only its loop may use it. Requests are served one at a time, and input beyond
@@ -53,39 +53,39 @@ const (
 type conn struct {
 	loop *loop
 	// It carries HTTP, and is the socket or the TLS connection on top of it.
-	stream    net.Conn
-	socket    *socket
-	tlsState  *tls.ConnectionState // It is nil without TLS.
-	state     state
-	until     time.Time // When the current state times out. It is zero if there is no timeout.
-	served    bool      // At least one request was served.
-	last      bool      // The connection closes after the current response.
-	bodyLate  bool      // input has a complete head and an incomplete body.
-	postponed bool      // advanceLater has queued a task.
+	stream             net.Conn
+	socket             *socket
+	tlsState           *tls.ConnectionState // It is nil without TLS.
+	state              connState
+	deadline           time.Time // When the current state times out. It is zero if there is no timeout.
+	hasServed          bool      // At least one request was served.
+	closeAfterResponse bool      // The connection closes after the current response.
+	awaitingBody       bool      // input has a complete head and an incomplete body.
+	advanceQueued      bool      // advanceLater has queued a task.
 
-	in     []byte             // Unprocessed input, such as the start of a request.
-	ahead  []byte             // Input that readAhead left in the loop's buffer.
-	x      *Exchange          // It is nil before the first request.
-	cancel context.CancelFunc // It cancels the context of the exchange.
+	input          []byte             // Unprocessed input, such as the start of a request.
+	readAheadInput []byte             // Input that readAhead left in the loop's buffer.
+	exchange       *Exchange          // It is nil before the first request.
+	cancel         context.CancelFunc // It cancels the context of the exchange.
 }
 
 // onOpen starts to serve a new connection.
-func (c *conn) opened() { c.attach(c.loop.server.http.ReadHeaderTimeout) }
+func (c *conn) onOpen() { c.attach(c.loop.server.http.ReadHeaderTimeout) }
 
 // attach registers the connection for events, edge-triggered. The kernel reports the first event as soon as the
 // connection is writable, so the loop also finds input that TLS has already buffered.
-func (c *conn) attach(patience time.Duration) {
-	c.state, c.until = reading, c.loop.after(patience)
+func (c *conn) attach(timeout time.Duration) {
+	c.state, c.deadline = stateReading, c.loop.deadlineAfter(timeout)
 	fd := c.socket.fd
 	c.loop.conns[int32(fd)] = c
 	event := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET, Fd: int32(fd)}
-	if err := unix.EpollCtl(c.loop.poll.fd, unix.EPOLL_CTL_ADD, fd, &event); err != nil {
+	if err := unix.EpollCtl(c.loop.poller.fd, unix.EPOLL_CTL_ADD, fd, &event); err != nil {
 		c.close()
 	}
 }
 
 // onEvent records the readiness flags of an epoll event, and sends buffered output if the socket is writable.
-func (c *conn) event(events uint32) {
+func (c *conn) onEvent(events uint32) {
 	if events&unix.EPOLLIN != 0 {
 		c.socket.readable = true
 	}
@@ -100,22 +100,22 @@ func (c *conn) event(events uint32) {
 // readAhead reads the start of a new request into free, for the next call of advance. It returns the part of free that
 // it has not used.
 func (c *conn) readAhead(free []byte) []byte {
-	if c.state != reading || len(c.in) > 0 || len(c.socket.unsent) > 0 || len(free) < maxInput {
+	if c.state != stateReading || len(c.input) > 0 || len(c.socket.unsent) > 0 || len(free) < maxInput {
 		return free
 	}
 	n, _ := c.stream.Read(free[:maxInput]) // The next read reports any error again.
-	c.ahead = free[:n]
+	c.readAheadInput = free[:n]
 	return free[n:]
 }
 
 // advance reads and starts to serve requests until it would block. It does not read while output is pending,
 // because TLS replies to some records by itself, and those replies must not pile up.
 func (c *conn) advance() {
-	if ahead := c.ahead; len(ahead) > 0 {
-		c.ahead = nil
-		c.takeShared(ahead)
+	if ahead := c.readAheadInput; len(ahead) > 0 {
+		c.readAheadInput = nil
+		c.consumeShared(ahead)
 	}
-	for reads := 0; c.state == reading && len(c.socket.unsent) == 0; reads++ {
+	for reads := 0; c.state == stateReading && len(c.socket.unsent) == 0; reads++ {
 		if reads == maxReadsPerTurn {
 			c.advanceLater()
 			break
@@ -125,9 +125,9 @@ func (c *conn) advance() {
 		}
 	}
 	switch {
-	case c.state == deciding && c.socket.hungUp: // A half-closed connection counts as a disconnect.
-		c.clientLeft()
-	case c.state == refused && c.socket.hungUp:
+	case c.state == stateHandling && c.socket.hungUp: // A half-closed connection counts as a disconnect.
+		c.abandonRequest()
+	case c.state == stateLingering && c.socket.hungUp:
 		c.close()
 	}
 }
@@ -135,88 +135,88 @@ func (c *conn) advance() {
 // advanceLater calls advance after the loop has served its other connections. It needs a task, because input that TLS
 // has buffered causes no event.
 func (c *conn) advanceLater() {
-	if c.postponed {
+	if c.advanceQueued {
 		return
 	}
-	c.postponed = true
+	c.advanceQueued = true
 	c.loop.post(task{do: func() {
-		c.postponed = false
+		c.advanceQueued = false
 		c.advance()
 	}})
 }
 
 // read reads once from the connection and processes the input. It returns false if no input is available.
 func (c *conn) read() bool {
-	room := c.loop.input[:maxInput]
-	had := copy(room, c.in)
-	n, err := c.stream.Read(room[had:])
+	buf := c.loop.input[:maxInput]
+	buffered := copy(buf, c.input)
+	n, err := c.stream.Read(buf[buffered:])
 	switch {
 	case n > 0: // The next read reports any error again.
-		c.takeShared(room[:had+n])
+		c.consumeShared(buf[:buffered+n])
 	case errors.Is(err, errWouldBlock):
 		return false
 	default:
-		c.late() // No more input will arrive, so do not wait for the timeout.
+		c.onTimeout() // No more input will arrive, so do not wait for the timeout.
 	}
 	return true
 }
 
 // consumeShared is consume for data in the loop's shared buffer. It copies the unprocessed rest.
-func (c *conn) takeShared(data []byte) {
-	c.take(data)
-	c.in = append([]byte(nil), c.in...)
+func (c *conn) consumeShared(data []byte) {
+	c.consume(data)
+	c.input = append([]byte(nil), c.input...)
 }
 
 // consume starts to serve the next request if data contains all of it, and keeps the rest in c.input. It skips a
 // leading empty line, which old clients send after a body.
-func (c *conn) take(data []byte) {
+func (c *conn) consume(data []byte) {
 	data = bytes.TrimPrefix(data, []byte("\r\n"))
 	if len(data) == 0 {
-		c.in = nil
+		c.input = nil
 		return
 	}
-	begun, bodyLate := len(c.in) > 0, c.bodyLate
-	c.in = data[c.serve(data):]
+	hadInput, wasAwaitingBody := len(c.input) > 0, c.awaitingBody
+	c.input = data[c.serve(data):]
 	switch {
-	case c.state != reading:
-	case c.bodyLate && !bodyLate:
-		c.until = c.loop.after(bodyPatience)
-	case !c.bodyLate && !begun:
-		c.until = c.loop.after(c.loop.server.http.ReadHeaderTimeout)
+	case c.state != stateReading:
+	case c.awaitingBody && !wasAwaitingBody:
+		c.deadline = c.loop.deadlineAfter(bodyWaitTimeout)
+	case !c.awaitingBody && !hadInput:
+		c.deadline = c.loop.deadlineAfter(c.loop.server.http.ReadHeaderTimeout)
 	}
 }
 
 // serve starts to serve the request at the start of data, and returns the number of bytes consumed. It returns 0 if
 // the request is incomplete.
 func (c *conn) serve(data []byte) int {
-	if c.x == nil {
+	if c.exchange == nil {
 		c.newExchange()
 	}
 	server := c.loop.server
-	head, err := parseHead(data, &c.x.Request, server.maxHead)
+	head, err := parseHead(data, &c.exchange.Request, server.maxHeadBytes)
 	if err != nil {
-		c.refuse(err)
+		c.rejectMalformed(err)
 		return len(data)
 	}
 	if head.length == 0 {
 		return 0
 	}
-	if server.handler == nil || !c.forLoop(head) {
-		c.lend(data, head)
+	if server.handler == nil || !c.canServeOnLoop(head) {
+		c.lendToNetHTTP(data, head)
 		return len(data)
 	}
 	end := head.length + int(head.contentLength)
-	c.bodyLate = len(data) < end
-	if c.bodyLate {
+	c.awaitingBody = len(data) < end
+	if c.awaitingBody {
 		return 0
 	}
-	c.x.Request.Body = data[head.length:end]
-	c.state, c.until = deciding, time.Time{}
-	switch taken, ok := c.begin(); {
+	c.exchange.Request.Body = data[head.length:end]
+	c.state, c.deadline = stateHandling, time.Time{}
+	switch accepted, ok := c.callHandler(); {
 	case !ok:
 		c.close()
-	case !taken:
-		c.lend(data, head)
+	case !accepted:
+		c.lendToNetHTTP(data, head)
 		return len(data)
 	}
 	return end
@@ -224,55 +224,55 @@ func (c *conn) serve(data []byte) int {
 
 // canServeOnLoop reports whether a request is simple enough for a loop. It also records whether the client asked to
 // close the connection.
-func (c *conn) forLoop(head head) bool {
-	r := &c.x.Request
+func (c *conn) canServeOnLoop(head requestHead) bool {
+	r := &c.exchange.Request
 	connection, count := r.Header.Lookup("Connection")
-	c.last = count == 1 && sameName(connection, "close")
-	usual := count == 0 || c.last || count == 1 && sameName(connection, "keep-alive")
-	return usual && !head.http10 && (r.Method == http.MethodPost || r.Method == http.MethodGet) &&
+	c.closeAfterResponse = count == 1 && equalFoldASCII(connection, "close")
+	simpleConnection := count == 0 || c.closeAfterResponse || count == 1 && equalFoldASCII(connection, "keep-alive")
+	return simpleConnection && !head.http10 && (r.Method == http.MethodPost || r.Method == http.MethodGet) &&
 		head.contentLength >= 0 && head.contentLength <= maxLoopBody && !r.Header.Has("Expect")
 }
 
 // callHandler passes the request to ServeAsync. accepted is the handler's result, and ok is false if the handler
 // panicked.
-func (c *conn) begin() (taken, ok bool) {
-	defer func() { c.loop.rescue(recover()) }()
-	c.x.Response.Reset()
-	return c.loop.server.handler.ServeAsync(c.x), true
+func (c *conn) callHandler() (accepted, ok bool) {
+	defer func() { c.loop.logPanic(recover()) }()
+	c.exchange.Response.Reset()
+	return c.loop.server.handler.ServeAsync(c.exchange), true
 }
 
 // newExchange prepares the connection for its first request.
 func (c *conn) newExchange() {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
-	c.x = &Exchange{
+	c.exchange = &Exchange{
 		Request: Request{Context: ctx, RemoteAddr: c.socket.remote.String(), TLS: c.tlsState},
 		Finish:  func(respond func()) { c.loop.post(task{conn: c, do: respond}) },
 	}
 }
 
 // abandonRequest notifies the handler that the client no longer waits for the response.
-func (c *conn) clientLeft() {
+func (c *conn) abandonRequest() {
 	c.cancel()
-	if c.x.Pending != nil {
-		c.x.Pending.Abandon()
+	if c.exchange.Pending != nil {
+		c.exchange.Pending.Abandon()
 	}
 }
 
 // sendResponse writes the handler's response, and continues with the next request.
-func (c *conn) answered() {
-	if c.state != deciding { // The handler panicked, which closed the connection.
+func (c *conn) sendResponse() {
+	if c.state != stateHandling { // The handler panicked, which closed the connection.
 		return
 	}
-	l, response := c.loop, &c.x.Response
-	c.x.Pending = nil
-	if cap(c.x.Request.Header) > maxKeptFields {
-		c.x.Request.Header = nil
+	l, response := c.loop, &c.exchange.Response
+	c.exchange.Pending = nil
+	if cap(c.exchange.Request.Header) > maxKeptFields {
+		c.exchange.Request.Header = nil
 	}
-	c.last = c.last || c.socket.hungUp || l.server.draining.Load() || response.Close
-	response.Close = c.last
+	c.closeAfterResponse = c.closeAfterResponse || c.socket.hungUp || l.server.draining.Load() || response.Close
+	response.Close = c.closeAfterResponse
 	l.output = response.AppendTo(l.output[:0], l.httpDate())
-	c.served = true
+	c.hasServed = true
 	c.write(l.output)
 	c.advance()
 }
@@ -284,9 +284,9 @@ func (c *conn) write(out []byte) {
 	case err != nil:
 		c.close()
 	case len(c.socket.unsent) > 0:
-		c.state, c.until = writing, c.loop.after(c.loop.server.http.WriteTimeout)
+		c.state, c.deadline = stateWriting, c.loop.deadlineAfter(c.loop.server.http.WriteTimeout)
 	default:
-		c.sent()
+		c.onResponseSent()
 	}
 }
 
@@ -295,35 +295,35 @@ func (c *conn) flush() {
 	switch {
 	case c.socket.flush() != nil:
 		c.hangUp()
-	case c.state == writing && len(c.socket.unsent) == 0:
-		c.sent()
+	case c.state == stateWriting && len(c.socket.unsent) == 0:
+		c.onResponseSent()
 	}
 }
 
 // onResponseSent closes the connection or starts on the next request, after a response was sent completely.
-func (c *conn) sent() {
-	if c.last {
+func (c *conn) onResponseSent() {
+	if c.closeAfterResponse {
 		c.close()
 		return
 	}
-	c.state, c.until = reading, c.loop.after(c.loop.server.http.IdleTimeout)
-	if in := c.in; len(in) > 0 {
-		c.in = nil
-		c.take(in)
+	c.state, c.deadline = stateReading, c.loop.deadlineAfter(c.loop.server.http.IdleTimeout)
+	if in := c.input; len(in) > 0 {
+		c.input = nil
+		c.consume(in)
 	}
 }
 
 // rejectMalformed responds to a malformed request as net/http does, and closes the connection for writing.
-func (c *conn) refuse(reason error) {
+func (c *conn) rejectMalformed(reason error) {
 	status := "400 Bad Request"
-	if errors.Is(reason, errLargeHead) {
+	if errors.Is(reason, errHeadTooLarge) {
 		status = "431 Request Header Fields Too Large"
 	}
 	_, _ = c.stream.Write([]byte("HTTP/1.1 " + status + // An error does not matter, because the connection closes.
 		"\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n" + status + ": " + reason.Error() + "\n"))
 	_ = closeTLSWrite(c.stream)
 	_ = unix.Shutdown(c.socket.fd, unix.SHUT_WR)
-	c.state, c.until = refused, c.loop.after(lingering)
+	c.state, c.deadline = stateLingering, c.loop.deadlineAfter(lingerTimeout)
 }
 
 // closeTLSWrite sends close_notify on a TLS connection. It does nothing for a connection without TLS.
@@ -336,41 +336,41 @@ func closeTLSWrite(stream net.Conn) error {
 
 // onTimeout closes a connection whose state has timed out. A request with an incomplete body goes to net/http
 // instead.
-func (c *conn) late() {
-	if c.state != reading || !c.bodyLate {
+func (c *conn) onTimeout() {
+	if c.state != stateReading || !c.awaitingBody {
 		c.close()
 		return
 	}
-	if head, err := parseHead(c.in, &c.x.Request, len(c.in)); err == nil {
-		c.lend(c.in, head)
+	if head, err := parseHead(c.input, &c.exchange.Request, len(c.input)); err == nil {
+		c.lendToNetHTTP(c.input, head)
 	}
 }
 
 // hangUp closes the connection. If a request is in progress, it abandons the request, and the connection closes
 // once the handler has responded.
 func (c *conn) hangUp() {
-	if c.state != deciding {
+	if c.state != stateHandling {
 		c.close()
 		return
 	}
 	c.socket.hungUp = true
-	c.clientLeft()
+	c.abandonRequest()
 }
 
 func (c *conn) close() {
-	if c.state == closed || c.state == lending {
+	if c.state == stateClosed || c.state == stateLent {
 		return
 	}
 	delete(c.loop.conns, int32(c.socket.fd))
 	_ = c.stream.Close()
-	c.ended()
+	c.onClosed()
 }
 
 // onClosed releases the resources of a connection whose socket is closed.
-func (c *conn) ended() {
-	c.state, c.in = closed, nil
-	if c.x != nil {
-		c.clientLeft()
+func (c *conn) onClosed() {
+	c.state, c.input = stateClosed, nil
+	if c.exchange != nil {
+		c.abandonRequest()
 	}
-	c.loop.server.open.Done()
+	c.loop.server.openConns.Done()
 }

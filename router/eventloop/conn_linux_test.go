@@ -24,11 +24,11 @@ func (s *emptyLines) Read(p []byte) (int, error) {
 
 // TestConnectionYields checks that a connection with plenty of input lets the loop serve others, and continues later.
 func TestConnectionYields(t *testing.T) {
-	l, err := newLoop(&loops{http: new(http.Server)})
+	l, err := newLoop(&loopServer{http: new(http.Server)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.poll.close()
+	defer l.poller.close()
 	const records = 3 * maxReadsPerTurn
 	stream := &emptyLines{left: records}
 	c := &conn{loop: l, stream: stream, socket: new(socket)}
@@ -40,7 +40,7 @@ func TestConnectionYields(t *testing.T) {
 	for len(l.tasks) > 0 {
 		tasks := l.tasks
 		l.tasks = nil
-		l.perform(tasks)
+		l.runTasks(tasks)
 	}
 	if stream.left != 0 {
 		t.Errorf("%d records were never read, want 0", stream.left)

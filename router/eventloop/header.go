@@ -12,7 +12,7 @@ type Header []Field
 // Lookup returns the first value of a field and the number of its values.
 func (h Header) Lookup(name string) (first string, count int) {
 	for i := range h {
-		if !sameName(h[i].Name, name) {
+		if !equalFoldASCII(h[i].Name, name) {
 			continue
 		}
 		if count == 0 {
@@ -48,7 +48,7 @@ func (h Header) Has(name string) bool {
 func (h Header) Values(name string) []string {
 	var values []string
 	for i := range h {
-		if sameName(h[i].Name, name) {
+		if equalFoldASCII(h[i].Name, name) {
 			values = append(values, h[i].Value)
 		}
 	}
@@ -56,6 +56,6 @@ func (h Header) Values(name string) []string {
 }
 
 // equalFoldASCII compares two ASCII strings, such as field names, without regard to case.
-func sameName(a, b string) bool {
+func equalFoldASCII(a, b string) bool {
 	return len(a) == len(b) && (a == b || strings.EqualFold(a, b))
 }

@@ -16,16 +16,16 @@ type http2Server struct {
 }
 
 // newHTTP2Server returns a server with the handler and the limits of another one.
-func newHTTP2Server(like *http.Server, maxConns int) http2Server {
+func newHTTP2Server(template *http.Server, maxConns int) http2Server {
 	return http2Server{
 		Server: &http.Server{
-			Handler:           like.Handler,
-			ReadTimeout:       like.ReadTimeout,
-			ReadHeaderTimeout: like.ReadHeaderTimeout,
-			WriteTimeout:      like.WriteTimeout,
-			IdleTimeout:       like.IdleTimeout,
-			MaxHeaderBytes:    like.MaxHeaderBytes,
-			ErrorLog:          like.ErrorLog,
+			Handler:           template.Handler,
+			ReadTimeout:       template.ReadTimeout,
+			ReadHeaderTimeout: template.ReadHeaderTimeout,
+			WriteTimeout:      template.WriteTimeout,
+			IdleTimeout:       template.IdleTimeout,
+			MaxHeaderBytes:    template.MaxHeaderBytes,
+			ErrorLog:          template.ErrorLog,
 		},
 		queue: newConnQueue(maxConns),
 	}

@@ -16,68 +16,68 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lend lets net/http serve the request at the start of data. net/http gets the connection for this request only; then
+// lendToNetHTTP lets net/http serve the request at the start of data. net/http gets the connection for this request only; then
 // the loop continues.
-func (c *conn) lend(data []byte, head head) {
+func (c *conn) lendToNetHTTP(data []byte, head requestHead) {
 	l := c.loop
 	delete(l.conns, int32(c.socket.fd))
-	_ = unix.EpollCtl(l.poll.fd, unix.EPOLL_CTL_DEL, c.socket.fd, nil) // It cannot fail for a registered descriptor.
+	_ = unix.EpollCtl(l.poller.fd, unix.EPOLL_CTL_DEL, c.socket.fd, nil) // It cannot fail for a registered descriptor.
 	lent := &lentConn{
-		file:    c.socket.startBlocking(),
-		conn:    c,
-		early:   bytes.Clone(data),
-		left:    int64(head.length) + max(head.contentLength, 0),
-		chunked: head.contentLength < 0,
+		file:      c.socket.startBlocking(),
+		conn:      c,
+		buffered:  bytes.Clone(data),
+		remaining: int64(head.length) + max(head.contentLength, 0),
+		chunked:   head.contentLength < 0,
 	}
-	c.state = lending
-	c.in = nil
-	c.bodyLate = false
-	l.lent++
+	c.state = stateLent
+	c.input = nil
+	c.awaitingBody = false
+	l.lentConns++
 	if c.tlsState != nil {
-		l.server.lent.conns <- lentTLSConn{lent} // The channel has room for all connections.
+		l.server.lentQueue.conns <- lentTLSConn{lent} // The channel has room for all connections.
 	} else {
-		l.server.lent.conns <- lent
+		l.server.lentQueue.conns <- lent
 	}
 }
 
 // takeBack resumes a connection that net/http has returned. input is what was already received of the next request.
-func (c *conn) returned(in []byte) {
-	c.loop.lent--
-	c.served, c.in = true, nil
+func (c *conn) takeBack(input []byte) {
+	c.loop.lentConns--
+	c.hasServed, c.input = true, nil
 	if err := c.socket.stopBlocking(); err != nil { // The process probably has too many open files.
 		_ = c.socket.Close() // A TLS alert could block the loop now.
-		c.ended()
+		c.onClosed()
 		return
 	}
 	c.attach(c.loop.server.http.IdleTimeout)
 	switch {
-	case c.loop.stopping, len(in) == 0 && c.loop.server.draining.Load():
+	case c.loop.stopping, len(input) == 0 && c.loop.server.draining.Load():
 		c.close()
-	case len(in) > 0 && c.state == reading:
-		c.take(in)
+	case len(input) > 0 && c.state == stateReading:
+		c.consume(input)
 	}
 }
 
 // onClosedWhileLent releases a connection that net/http has closed.
-func (c *conn) closedWhileLent() {
-	c.loop.lent--
-	c.ended()
+func (c *conn) onClosedWhileLent() {
+	c.loop.lentConns--
+	c.onClosed()
 }
 
 // lentConn is a connection while net/http serves one of its requests. Reads beyond the end of the request block
 // until the client disconnects. When net/http tries to read the next request, it gets EOF and closes the lentConn,
 // which returns the connection to the loop.
 type lentConn struct {
-	file    *os.File // The socket's descriptor in blocking mode.
-	conn    *conn
-	early   []byte // Input that was received but not yet passed to net/http.
-	left    int64  // The unread bytes of the head and of a body with a known length.
-	chunked bool
-	chunks  chunks
+	file      *os.File // The socket's descriptor in blocking mode.
+	conn      *conn
+	buffered  []byte // Input that was received but not yet passed to net/http.
+	remaining int64  // The unread bytes of the head and of a body with a known length.
+	chunked   bool
+	chunks    chunkScanner
 
-	idle   atomic.Bool // net/http has responded, and the connection can be reused.
-	intact atomic.Bool // net/http read the whole request, and got EOF instead of another.
-	once   sync.Once
+	idle      atomic.Bool // net/http has responded, and the connection can be reused.
+	reusable  atomic.Bool // net/http read the whole request, and got EOF instead of another.
+	closeOnce sync.Once
 }
 
 // lentTLSConn is a lentConn that uses TLS.
@@ -111,40 +111,42 @@ func (c *lentConn) Write(p []byte) (int, error) { return c.conn.stream.Write(p) 
 func (c *lentConn) Read(p []byte) (int, error) {
 	switch {
 	case c.idle.Load():
-		c.intact.Store(c.over())
+		c.reusable.Store(c.isRequestRead())
 		return 0, io.EOF
-	case c.over():
-		return 0, c.waitForEnd()
-	case len(c.early) > 0:
-		n, err := c.own(p[:copy(p, c.early)])
-		c.early = c.early[n:]
+	case c.isRequestRead():
+		return 0, c.waitForDisconnect()
+	case len(c.buffered) > 0:
+		n, err := c.consumeRequestBytes(p[:copy(p, c.buffered)])
+		c.buffered = c.buffered[n:]
 		return n, err
 	}
 	got, err := c.conn.stream.Read(p)
 	if got == 0 { // Otherwise, the next read reports any error again.
 		return 0, err
 	}
-	n, err := c.own(p[:got])
-	c.early = bytes.Clone(p[n:got])
+	n, err := c.consumeRequestBytes(p[:got])
+	c.buffered = bytes.Clone(p[n:got])
 	return n, err
 }
 
 // isRequestRead reports whether the whole request was read.
-func (c *lentConn) over() bool { return c.left == 0 && (!c.chunked || c.chunks.part == chunksEnd) }
+func (c *lentConn) isRequestRead() bool {
+	return c.remaining == 0 && (!c.chunked || c.chunks.state == chunksEnd)
+}
 
 // consumeRequestBytes returns how many bytes at the start of b belong to the lent request, and counts them as read.
-func (c *lentConn) own(b []byte) (int, error) {
-	n := int(min(int64(len(b)), c.left))
-	c.left -= int64(n)
+func (c *lentConn) consumeRequestBytes(b []byte) (int, error) {
+	n := int(min(int64(len(b)), c.remaining))
+	c.remaining -= int64(n)
 	if !c.chunked {
 		return n, nil
 	}
-	more, err := c.chunks.take(b[n:])
+	more, err := c.chunks.scan(b[n:])
 	return n + more, err
 }
 
 // waitForDisconnect blocks until the client disconnects or the read deadline passes.
-func (c *lentConn) waitForEnd() error {
+func (c *lentConn) waitForDisconnect() error {
 	raw, err := c.file.SyscallConn()
 	if err != nil {
 		return err
@@ -179,14 +181,14 @@ func (c *lentConn) CloseWrite() error {
 // Close implements net.Conn. It returns the connection to the loop if net/http has finished the request cleanly.
 func (c *lentConn) Close() error {
 	err := net.ErrClosed
-	c.once.Do(func() {
-		if c.intact.Load() {
+	c.closeOnce.Do(func() {
+		if c.reusable.Load() {
 			err = nil
-			c.conn.loop.post(task{do: func() { c.conn.returned(c.early) }})
+			c.conn.loop.post(task{do: func() { c.conn.takeBack(c.buffered) }})
 			return
 		}
 		err = c.conn.stream.Close()
-		c.conn.loop.post(task{do: c.conn.closedWhileLent})
+		c.conn.loop.post(task{do: c.conn.onClosedWhileLent})
 	})
 	return err
 }

@@ -13,26 +13,26 @@ import (
 )
 
 // sweepInterval is how often a loop checks for timeouts, and therefore how late it may notice one.
-const sweepEvery = 500 * time.Millisecond
+const sweepInterval = 500 * time.Millisecond
 
 // inputBufferSize is the size of a loop's input buffer. It has room for about maxEvents requests of the usual size.
-const inputBatch = 5 * maxInput
+const inputBufferSize = 5 * maxInput
 
 // loop serves connections on one goroutine. Only that goroutine may use the connections and the loop's fields,
 // except for tasks, which mu guards.
 type loop struct {
-	server *loops
-	poll   *poller
+	server *loopServer
+	poller *poller
 
-	conns    map[int32]*conn // The key is the file descriptor.
-	lent     int             // The number of connections that are lent to net/http.
-	now      time.Time
-	sweepAt  time.Time
-	stopping bool
-	input    [inputBatch]byte // All connections of the loop share it.
-	output   []byte
-	date     []byte
-	dateOf   int64 // The Unix second for which date is valid.
+	conns      map[int32]*conn // The key is the file descriptor.
+	lentConns  int             // The number of connections that are lent to net/http.
+	now        time.Time
+	sweepAt    time.Time
+	stopping   bool
+	input      [inputBufferSize]byte // All connections of the loop share it.
+	output     []byte
+	date       []byte
+	dateSecond int64 // The Unix second for which date is valid.
 
 	mu    sync.Mutex
 	tasks []task
@@ -45,9 +45,9 @@ type task struct {
 	do   func()
 }
 
-func newLoop(s *loops) (*loop, error) {
+func newLoop(s *loopServer) (*loop, error) {
 	p, err := newPoller()
-	return &loop{server: s, poll: p, conns: make(map[int32]*conn)}, err
+	return &loop{server: s, poller: p, conns: make(map[int32]*conn)}, err
 }
 
 // post runs a task on the loop. It does not block.
@@ -55,24 +55,24 @@ func (l *loop) post(t task) {
 	l.mu.Lock()
 	l.tasks = append(l.tasks, t)
 	l.mu.Unlock()
-	l.poll.wake()
+	l.poller.wake()
 }
 
 // run serves until stop was called and all connections are closed.
 func (l *loop) run() {
-	defer l.poll.close()
+	defer l.poller.close()
 	var tasks []task
-	for !l.stopping || len(l.conns)+l.lent > 0 {
-		events := l.poll.wait(l.nextSweep(), l.hasTasks)
+	for !l.stopping || len(l.conns)+l.lentConns > 0 {
+		events := l.poller.wait(l.nextSweep(), l.hasTasks)
 		l.now = time.Now()
 		l.handleEvents(events)
 		l.mu.Lock()
 		tasks, l.tasks = l.tasks, tasks[:0]
 		l.mu.Unlock()
-		l.perform(tasks)
+		l.runTasks(tasks)
 		clear(tasks)
 		if !l.now.Before(l.sweepAt) {
-			l.sweep()
+			l.sweepTimeouts()
 		}
 	}
 }
@@ -83,7 +83,7 @@ func (l *loop) handleEvents(events []unix.EpollEvent) {
 	free := l.input[maxInput:] // The start is for conn.read.
 	for _, e := range events {
 		if c := l.conns[e.Fd]; c != nil {
-			c.event(e.Events)
+			c.onEvent(e.Events)
 			free = c.readAhead(free)
 		}
 	}
@@ -108,17 +108,17 @@ func (l *loop) nextSweep() time.Time {
 	return l.sweepAt
 }
 
-// perform runs tasks. It builds all responses before it writes any, for the same reason as handleEvents. A panic of a
+// runTasks runs tasks. It builds all responses before it writes any, for the same reason as handleEvents. A panic of a
 // handler closes its connection, as in net/http.
-func (l *loop) perform(tasks []task) {
+func (l *loop) runTasks(tasks []task) {
 	for _, t := range tasks {
-		if t.conn != nil && !l.guarded(t.do) {
+		if t.conn != nil && !l.callRecovering(t.do) {
 			t.conn.close()
 		}
 	}
 	for _, t := range tasks {
 		if t.conn != nil {
-			t.conn.answered()
+			t.conn.sendResponse()
 		} else {
 			t.do()
 		}
@@ -126,28 +126,28 @@ func (l *loop) perform(tasks []task) {
 }
 
 // callRecovering calls a function of the handler, and returns false if it panicked.
-func (l *loop) guarded(do func()) (ok bool) {
-	defer func() { l.rescue(recover()) }()
+func (l *loop) callRecovering(do func()) (ok bool) {
+	defer func() { l.logPanic(recover()) }()
 	do()
 	return true
 }
 
 // logPanic logs a value that was recovered from a handler, unless it is nil or http.ErrAbortHandler.
-func (l *loop) rescue(fault any) {
-	if err, ok := fault.(error); fault == nil || ok && errors.Is(err, http.ErrAbortHandler) {
+func (l *loop) logPanic(panicValue any) {
+	if err, ok := panicValue.(error); panicValue == nil || ok && errors.Is(err, http.ErrAbortHandler) {
 		return
 	}
 	if log := l.server.http.ErrorLog; log != nil {
-		log.Printf("http: panic in event loop: %v\n%s", fault, debug.Stack())
+		log.Printf("http: panic in event loop: %v\n%s", panicValue, debug.Stack())
 	}
 }
 
 // sweepTimeouts handles all connections whose deadline has passed.
-func (l *loop) sweep() {
-	l.sweepAt = l.now.Add(sweepEvery)
+func (l *loop) sweepTimeouts() {
+	l.sweepAt = l.now.Add(sweepInterval)
 	for _, c := range l.conns {
-		if !c.until.IsZero() && l.now.After(c.until) {
-			c.late()
+		if !c.deadline.IsZero() && l.now.After(c.deadline) {
+			c.onTimeout()
 		}
 	}
 }
@@ -155,7 +155,7 @@ func (l *loop) sweep() {
 // drain closes idle connections. A new connection stays open, because its first request may be on its way.
 func (l *loop) drain() {
 	for _, c := range l.conns {
-		if c.state == reading && c.served && len(c.in) == 0 {
+		if c.state == stateReading && c.hasServed && len(c.input) == 0 {
 			c.close()
 		}
 	}
@@ -170,7 +170,7 @@ func (l *loop) stop() {
 }
 
 // deadlineAfter returns the end of a timeout that starts now. It returns the zero time for a timeout of 0.
-func (l *loop) after(timeout time.Duration) time.Time {
+func (l *loop) deadlineAfter(timeout time.Duration) time.Time {
 	if timeout == 0 {
 		return time.Time{}
 	}
@@ -179,8 +179,8 @@ func (l *loop) after(timeout time.Duration) time.Time {
 
 // httpDate returns the value of the Date header.
 func (l *loop) httpDate() []byte {
-	if second := l.now.Unix(); second != l.dateOf {
-		l.dateOf = second
+	if second := l.now.Unix(); second != l.dateSecond {
+		l.dateSecond = second
 		l.date = l.now.UTC().AppendFormat(l.date[:0], http.TimeFormat)
 	}
 	return l.date

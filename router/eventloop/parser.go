@@ -11,16 +11,16 @@ import (
 
 // parseHead returns these errors. Each closes the connection, because the start of the next request is unknown.
 var (
-	errLine      = errors.New("malformed line ending: lines must end with CRLF and contain no other CR or LF")
-	errStart     = errors.New("malformed request line: expected a method, a path or URL, and HTTP/1.1 or HTTP/1.0")
-	errField     = errors.New("malformed header: expected a name, a colon, and a value")
-	errHost      = errors.New("exactly one valid Host header is required")
-	errLength    = errors.New("invalid or conflicting Content-Length and Transfer-Encoding headers")
-	errLargeHead = errors.New("request headers exceed the size limit")
+	errLineEnding   = errors.New("malformed line ending: lines must end with CRLF and contain no other CR or LF")
+	errRequestLine  = errors.New("malformed request line: expected a method, a path or URL, and HTTP/1.1 or HTTP/1.0")
+	errHeaderField  = errors.New("malformed header: expected a name, a colon, and a value")
+	errHost         = errors.New("exactly one valid Host header is required")
+	errBodyLength   = errors.New("invalid or conflicting Content-Length and Transfer-Encoding headers")
+	errHeadTooLarge = errors.New("request headers exceed the size limit")
 )
 
-// head describes the head of a request: where it ends, and how the body and the connection are framed.
-type head struct {
+// requestHead describes the head of a request: where it ends, and how the body and the connection are framed.
+type requestHead struct {
 	length        int   // It is 0 if the head is incomplete.
 	contentLength int64 // It is -1 for a chunked body.
 	http10        bool
@@ -33,29 +33,29 @@ type head struct {
 // that don't end with CR LF, folded headers, space before a colon, several lengths or hosts, a length together with
 // chunks, encodings other than chunked, targets other than a path or an HTTP URL, and characters that are invalid in
 // URIs. net/http must interpret whatever it accepts in the same way; FuzzParse compares them.
-func parseHead(b []byte, r *Request, limit int) (head, error) {
+func parseHead(b []byte, r *Request, limit int) (requestHead, error) {
 	n, err := headLength(b)
 	switch {
 	case err != nil:
-		return head{}, err
+		return requestHead{}, err
 	case n > limit || n == 0 && len(b) > limit:
-		return head{}, errLargeHead
+		return requestHead{}, errHeadTooLarge
 	case n == 0:
-		return head{}, nil
+		return requestHead{}, nil
 	}
-	h := head{length: n}
+	h := requestHead{length: n}
 	line, fields := cutLine(string(b[:n-2])) // Omit the final empty line.
-	if err := h.parseLine(line, r); err != nil {
-		return head{}, err
+	if err := h.parseRequestLine(line, r); err != nil {
+		return requestHead{}, err
 	}
 	if err := parseFields(fields, r); err != nil {
-		return head{}, err
+		return requestHead{}, err
 	}
 	if err := h.findHost(r); err != nil {
-		return head{}, err
+		return requestHead{}, err
 	}
-	if err := h.frameBody(r.Header); err != nil {
-		return head{}, err
+	if err := h.parseBodyLength(r.Header); err != nil {
+		return requestHead{}, err
 	}
 	return h, nil
 }
@@ -80,7 +80,7 @@ func headLength(b []byte) (int, error) {
 		}
 		cr := bytes.IndexByte(line, '\r')
 		if cr >= 0 && cr != len(line)-1 || cr < 0 && end >= 0 {
-			return 0, errLine
+			return 0, errLineEnding
 		}
 		if end < 0 {
 			return 0, nil
@@ -92,27 +92,27 @@ func headLength(b []byte) (int, error) {
 	}
 }
 
-// parseLine reads the request line. It sets the host only if the target is a URL.
-func (h *head) parseLine(line string, r *Request) error {
+// parseRequestLine reads the request line. It sets the host only if the target is a URL.
+func (h *requestHead) parseRequestLine(line string, r *Request) error {
 	method, rest, _ := strings.Cut(line, " ")
 	target, proto, _ := strings.Cut(rest, " ")
 	h.http10 = proto == "HTTP/1.0"
-	if !all(method, isToken) || !h.http10 && proto != "HTTP/1.1" {
-		return errStart
+	if !consistsOf(method, tokenChar) || !h.http10 && proto != "HTTP/1.1" {
+		return errRequestLine
 	}
 	r.Method = method
-	if all(target, isPlain) && target[0] == '/' {
+	if consistsOf(target, plainPathChar) && target[0] == '/' {
 		r.Path = target
 		r.RawQuery = ""
 		r.Host = ""
 		return nil
 	}
-	if !all(target, isTarget) {
-		return errStart
+	if !consistsOf(target, targetChar) {
+		return errRequestLine
 	}
 	u, err := url.ParseRequestURI(target)
-	if err != nil || target[0] != '/' && !isWhole(u) && (target != "*" || method != http.MethodOptions) {
-		return errStart
+	if err != nil || target[0] != '/' && !isAbsoluteURL(u) && (target != "*" || method != http.MethodOptions) {
+		return errRequestLine
 	}
 	r.Path = u.EscapedPath()
 	r.RawQuery = u.RawQuery
@@ -121,8 +121,8 @@ func (h *head) parseLine(line string, r *Request) error {
 }
 
 // isAbsoluteURL reports whether a target is an HTTP URL with a host, as clients send it to proxies.
-func isWhole(u *url.URL) bool {
-	return (u.Scheme == "http" || u.Scheme == "https") && u.User == nil && all(u.Host, isHost)
+func isAbsoluteURL(u *url.URL) bool {
+	return (u.Scheme == "http" || u.Scheme == "https") && u.User == nil && consistsOf(u.Host, hostChar)
 }
 
 // parseFields reads the header lines.
@@ -134,11 +134,11 @@ func parseFields(fields string, r *Request) error {
 		line, fields = cutLine(fields)
 		colon := strings.IndexByte(line, ':')
 		if colon < 0 {
-			return errField
+			return errHeaderField
 		}
 		name, value := line[:colon], textproto.TrimString(line[colon+1:])
-		if !all(name, isToken) || value != "" && !all(value, isText) {
-			return errField
+		if !consistsOf(name, tokenChar) || value != "" && !consistsOf(value, textChar) {
+			return errHeaderField
 		}
 		r.Header = append(r.Header, Field{Name: name, Value: value})
 	}
@@ -146,9 +146,9 @@ func parseFields(fields string, r *Request) error {
 }
 
 // findHost checks the Host header, and uses it unless the target has a host (RFC 9112, section 3.2.2).
-func (h *head) findHost(r *Request) error {
+func (h *requestHead) findHost(r *Request) error {
 	host, count := r.Header.Lookup("Host")
-	if count > 1 || count == 0 && !h.http10 || host != "" && !all(host, isHost) {
+	if count > 1 || count == 0 && !h.http10 || host != "" && !consistsOf(host, hostChar) {
 		return errHost
 	}
 	if r.Host == "" {
@@ -157,25 +157,25 @@ func (h *head) findHost(r *Request) error {
 	return nil
 }
 
-// frameBody determines the length of the body.
-func (h *head) frameBody(header Header) error {
+// parseBodyLength determines the length of the body.
+func (h *requestHead) parseBodyLength(header Header) error {
 	length, lengths := header.Lookup("Content-Length")
 	coding, codings := header.Lookup("Transfer-Encoding")
 	switch {
 	case lengths+codings == 0:
 		return nil
 	case lengths+codings > 1:
-		return errLength
+		return errBodyLength
 	case codings == 1:
-		if !sameName(coding, "chunked") || h.http10 {
-			return errLength
+		if !equalFoldASCII(coding, "chunked") || h.http10 {
+			return errBodyLength
 		}
 		h.contentLength = -1
 		return nil
 	}
 	const maxDigits = 18 // Any number of this length fits in an int64.
-	if len(length) > maxDigits || !all(length, isDigit) {
-		return errLength
+	if len(length) > maxDigits || !consistsOf(length, digitChar) {
+		return errBodyLength
 	}
 	for _, digit := range []byte(length) {
 		h.contentLength = 10*h.contentLength + int64(digit-'0')
@@ -184,42 +184,42 @@ func (h *head) frameBody(header Header) error {
 }
 
 // charClass is a bit set of the syntax elements in which a character is allowed.
-type class uint8
+type charClass uint8
 
 const (
-	isToken  class = 1 << iota // Methods and header names.
-	isTarget                   // Paths with queries (RFC 3986).
-	isPlain                    // Paths that need no decoding.
-	isHost
-	isDigit
-	isText // Header values.
+	tokenChar     charClass = 1 << iota // Methods and header names.
+	targetChar                          // Paths with queries (RFC 3986).
+	plainPathChar                       // Paths that need no decoding.
+	hostChar
+	digitChar
+	textChar // Header values.
 )
 
 // charClasses maps each byte to its classes.
-var classes = func() (table [256]class) {
-	add := func(chars string, c class) {
+var charClasses = func() (table [256]charClass) {
+	add := func(chars string, c charClass) {
 		for _, char := range []byte(chars) {
 			table[char] |= c
 		}
 	}
-	add("0123456789", isDigit)
-	add("0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-._~", isToken|isTarget|isPlain|isHost)
-	add("!#$%&'*+^`|", isToken)
-	add("/:", isTarget|isPlain)
-	add("?%@!$&'()*+,;=", isTarget)
-	add(":[]%", isHost)
+	add("0123456789", digitChar)
+	add("0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-._~", tokenChar|targetChar|plainPathChar|hostChar)
+	add("!#$%&'*+^`|", tokenChar)
+	add("/:", targetChar|plainPathChar)
+	add("?%@!$&'()*+,;=", targetChar)
+	add(":[]%", hostChar)
 	for char := range table {
 		if char >= ' ' && char != 0x7f || char == '\t' {
-			table[char] |= isText
+			table[char] |= textChar
 		}
 	}
 	return table
 }()
 
 // consistsOf reports whether s is not empty and has only characters of the given class.
-func all(s string, c class) bool {
+func consistsOf(s string, c charClass) bool {
 	for i := range len(s) {
-		if classes[s[i]]&c == 0 {
+		if charClasses[s[i]]&c == 0 {
 			return false
 		}
 	}

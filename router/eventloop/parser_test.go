@@ -14,12 +14,12 @@ import (
 	"time"
 )
 
-const testHead = 8 << 10
+const testMaxHeadBytes = 8 << 10
 
 // parseNewRequest parses a head into a new Request.
-func parsed(b []byte) (*Request, head, error) {
+func parseNewRequest(b []byte) (*Request, requestHead, error) {
 	r := new(Request)
-	h, err := parseHead(b, r, testHead)
+	h, err := parseHead(b, r, testMaxHeadBytes)
 	return r, h, err
 }
 
@@ -35,77 +35,77 @@ func headerMap(header Header) http.Header {
 }
 
 // TestParseRejects checks the error for each request that other servers might interpret differently.
-func TestParseRefuses(t *testing.T) {
+func TestParseRejects(t *testing.T) {
 	const start, host = "GET / HTTP/1.1\r\n", "Host: a\r\n"
 	for input, want := range map[string]error{
-		"GET / HTTP/1.1\nHost: a\r\n\r\n":                                                 errLine,
-		"GET / HTTP/1.1\r\nHost: a\n\n":                                                   errLine,
-		start + host + "A: b\rC: d\r\n\r\n":                                               errLine,
-		start + host + "A: b\r\r\n\r\n":                                                   errLine,
-		"GET / HTTP/1.1\rH":                                                               errLine,
-		"\r\n" + start + host + "\r\n":                                                    errStart,
-		"GET  / HTTP/1.1\r\n" + host + "\r\n":                                             errStart,
-		"GET / HTTP/1.1 \r\n" + host + "\r\n":                                             errStart,
-		" GET / HTTP/1.1\r\n" + host + "\r\n":                                             errStart,
-		"GET\t/ HTTP/1.1\r\n" + host + "\r\n":                                             errStart,
-		"G(T / HTTP/1.1\r\n" + host + "\r\n":                                              errStart,
-		"GET /\r\n" + host + "\r\n":                                                       errStart,
-		"GET / HTTP/1.2\r\n" + host + "\r\n":                                              errStart,
-		"GET / HTTP/2.0\r\n" + host + "\r\n":                                              errStart,
-		"GET / http/1.1\r\n" + host + "\r\n":                                              errStart,
-		"GET a HTTP/1.1\r\n" + host + "\r\n":                                              errStart,
-		"GET ftp://a/ HTTP/1.1\r\n" + host + "\r\n":                                       errStart,
-		"GET http:/a HTTP/1.1\r\n" + host + "\r\n":                                        errStart,
-		"GET http:a HTTP/1.1\r\n" + host + "\r\n":                                         errStart,
-		"GET http://b@a/ HTTP/1.1\r\n" + host + "\r\n":                                    errStart,
+		"GET / HTTP/1.1\nHost: a\r\n\r\n":                                                 errLineEnding,
+		"GET / HTTP/1.1\r\nHost: a\n\n":                                                   errLineEnding,
+		start + host + "A: b\rC: d\r\n\r\n":                                               errLineEnding,
+		start + host + "A: b\r\r\n\r\n":                                                   errLineEnding,
+		"GET / HTTP/1.1\rH":                                                               errLineEnding,
+		"\r\n" + start + host + "\r\n":                                                    errRequestLine,
+		"GET  / HTTP/1.1\r\n" + host + "\r\n":                                             errRequestLine,
+		"GET / HTTP/1.1 \r\n" + host + "\r\n":                                             errRequestLine,
+		" GET / HTTP/1.1\r\n" + host + "\r\n":                                             errRequestLine,
+		"GET\t/ HTTP/1.1\r\n" + host + "\r\n":                                             errRequestLine,
+		"G(T / HTTP/1.1\r\n" + host + "\r\n":                                              errRequestLine,
+		"GET /\r\n" + host + "\r\n":                                                       errRequestLine,
+		"GET / HTTP/1.2\r\n" + host + "\r\n":                                              errRequestLine,
+		"GET / HTTP/2.0\r\n" + host + "\r\n":                                              errRequestLine,
+		"GET / http/1.1\r\n" + host + "\r\n":                                              errRequestLine,
+		"GET a HTTP/1.1\r\n" + host + "\r\n":                                              errRequestLine,
+		"GET ftp://a/ HTTP/1.1\r\n" + host + "\r\n":                                       errRequestLine,
+		"GET http:/a HTTP/1.1\r\n" + host + "\r\n":                                        errRequestLine,
+		"GET http:a HTTP/1.1\r\n" + host + "\r\n":                                         errRequestLine,
+		"GET http://b@a/ HTTP/1.1\r\n" + host + "\r\n":                                    errRequestLine,
 		"GET http://a/ HTTP/1.1\r\n\r\n":                                                  errHost,
-		"GET * HTTP/1.1\r\n" + host + "\r\n":                                              errStart,
-		"CONNECT a:80 HTTP/1.1\r\n" + host + "\r\n":                                       errStart,
-		"GET /a#b HTTP/1.1\r\n" + host + "\r\n":                                           errStart,
-		"GET /%zz HTTP/1.1\r\n" + host + "\r\n":                                           errStart,
-		"GET /\x80 HTTP/1.1\r\n" + host + "\r\n":                                          errStart,
-		start + host + "A : b\r\n\r\n":                                                    errField,
-		start + host + "A: b\r\n c\r\n\r\n":                                               errField,
-		start + host + "A: b\r\n\tc: d\r\n\r\n":                                           errField,
-		start + host + ": b\r\n\r\n":                                                      errField,
-		start + host + "A\r\n\r\n":                                                        errField,
-		start + host + "A: b\x00\r\n\r\n":                                                 errField,
-		start + host + "A\x0b: b\r\n\r\n":                                                 errField,
+		"GET * HTTP/1.1\r\n" + host + "\r\n":                                              errRequestLine,
+		"CONNECT a:80 HTTP/1.1\r\n" + host + "\r\n":                                       errRequestLine,
+		"GET /a#b HTTP/1.1\r\n" + host + "\r\n":                                           errRequestLine,
+		"GET /%zz HTTP/1.1\r\n" + host + "\r\n":                                           errRequestLine,
+		"GET /\x80 HTTP/1.1\r\n" + host + "\r\n":                                          errRequestLine,
+		start + host + "A : b\r\n\r\n":                                                    errHeaderField,
+		start + host + "A: b\r\n c\r\n\r\n":                                               errHeaderField,
+		start + host + "A: b\r\n\tc: d\r\n\r\n":                                           errHeaderField,
+		start + host + ": b\r\n\r\n":                                                      errHeaderField,
+		start + host + "A\r\n\r\n":                                                        errHeaderField,
+		start + host + "A: b\x00\r\n\r\n":                                                 errHeaderField,
+		start + host + "A\x0b: b\r\n\r\n":                                                 errHeaderField,
 		start + "\r\n":                                                                    errHost,
 		start + host + host + "\r\n":                                                      errHost,
 		start + "Host: a/b\r\n\r\n":                                                       errHost,
 		start + "Host: a, b\r\n\r\n":                                                      errHost,
-		start + host + "Content-Length: 1\r\nContent-Length: 1\r\n\r\n":                   errLength,
-		start + host + "Content-Length: 1, 1\r\n\r\n":                                     errLength,
-		start + host + "Content-Length: +1\r\n\r\n":                                       errLength,
-		start + host + "Content-Length: -1\r\n\r\n":                                       errLength,
-		start + host + "Content-Length: 0x1\r\n\r\n":                                      errLength,
-		start + host + "Content-Length:\r\n\r\n":                                          errLength,
-		start + host + "Content-Length: 9999999999999999999\r\n\r\n":                      errLength,
-		start + host + "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n":          errLength,
-		start + host + "Transfer-Encoding: gzip, chunked\r\n\r\n":                         errLength,
-		start + host + "Transfer-Encoding: identity\r\n\r\n":                              errLength,
-		start + host + "Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n": errLength,
-		"GET / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n":                            errLength,
-		start + host + strings.Repeat("A: b\r\n", testHead/6):                             errLargeHead,
-		start + host + "A: " + strings.Repeat("b", testHead) + "\r\n\r\n":                 errLargeHead,
+		start + host + "Content-Length: 1\r\nContent-Length: 1\r\n\r\n":                   errBodyLength,
+		start + host + "Content-Length: 1, 1\r\n\r\n":                                     errBodyLength,
+		start + host + "Content-Length: +1\r\n\r\n":                                       errBodyLength,
+		start + host + "Content-Length: -1\r\n\r\n":                                       errBodyLength,
+		start + host + "Content-Length: 0x1\r\n\r\n":                                      errBodyLength,
+		start + host + "Content-Length:\r\n\r\n":                                          errBodyLength,
+		start + host + "Content-Length: 9999999999999999999\r\n\r\n":                      errBodyLength,
+		start + host + "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n":          errBodyLength,
+		start + host + "Transfer-Encoding: gzip, chunked\r\n\r\n":                         errBodyLength,
+		start + host + "Transfer-Encoding: identity\r\n\r\n":                              errBodyLength,
+		start + host + "Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n": errBodyLength,
+		"GET / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n":                            errBodyLength,
+		start + host + strings.Repeat("A: b\r\n", testMaxHeadBytes/6):                     errHeadTooLarge,
+		start + host + "A: " + strings.Repeat("b", testMaxHeadBytes) + "\r\n\r\n":         errHeadTooLarge,
 	} {
-		if _, h, err := parsed([]byte(input)); h.length != 0 || !errors.Is(err, want) {
+		if _, h, err := parseNewRequest([]byte(input)); h.length != 0 || !errors.Is(err, want) {
 			t.Errorf("parsing %.80q returned %+v, %v, want %v", input, h, err, want)
 		}
 	}
 }
 
 // TestParseIncompleteHead checks that no prefix of a valid request is rejected.
-func TestParseWaits(t *testing.T) {
+func TestParseIncompleteHead(t *testing.T) {
 	whole := []byte("POST /a/b?c=%20d HTTP/1.1\r\nHost: a:80\r\ncontent-length: 3\r\nA: \t b \r\nA: c\r\nEmpty:\r\n\r\nabc")
 	for i := range len(whole) - 3 {
-		if _, h, err := parsed(whole[:i]); h.length != 0 || err != nil {
+		if _, h, err := parseNewRequest(whole[:i]); h.length != 0 || err != nil {
 			t.Fatalf("parsing the prefix %q returned %+v, %v, want an incomplete head and no error", whole[:i], h, err)
 		}
 	}
-	r, h, err := parsed(whole)
-	if err != nil || h != (head{length: len(whole) - 3, contentLength: 3}) || r.Host != "a:80" || r.RawQuery != "c=%20d" {
+	r, h, err := parseNewRequest(whole)
+	if err != nil || h != (requestHead{length: len(whole) - 3, contentLength: 3}) || r.Host != "a:80" || r.RawQuery != "c=%20d" {
 		t.Errorf("parsing returned %+v, %+v, %v, want the host a:80, the query c=%%20d and a body of 3 bytes", r, h, err)
 	}
 	want := Header{{"Host", "a:80"}, {"content-length", "3"}, {"A", "b"}, {"A", "c"}, {"Empty", ""}}
@@ -116,8 +116,8 @@ func TestParseWaits(t *testing.T) {
 
 // TestParseDropsEarlierHeads checks that a reused header has no references to an earlier, longer request.
 func TestParseDropsEarlierHeads(t *testing.T) {
-	r, _, _ := parsed([]byte("GET / HTTP/1.1\r\nHost: a\r\nA: b\r\n\r\n"))
-	if _, err := parseHead([]byte("GET / HTTP/1.1\r\nHost: a\r\n\r\n"), r, testHead); err != nil {
+	r, _, _ := parseNewRequest([]byte("GET / HTTP/1.1\r\nHost: a\r\nA: b\r\n\r\n"))
+	if _, err := parseHead([]byte("GET / HTTP/1.1\r\nHost: a\r\n\r\n"), r, testMaxHeadBytes); err != nil {
 		t.Fatal(err)
 	}
 	if left := r.Header[:2][1]; left != (Field{}) {
@@ -142,9 +142,9 @@ func FuzzParse(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
-	server := newReference()
+	server := newReferenceServer()
 	f.Fuzz(func(t *testing.T, input []byte) {
-		r, head, err := parsed(input)
+		r, head, err := parseNewRequest(input)
 		if err != nil || head.length == 0 {
 			return
 		}
@@ -161,7 +161,7 @@ func FuzzParse(f *testing.F) {
 		if len(seen) == 0 {
 			t.Fatalf("net/http rejects %q, want it accepted as by parseHead", input[:end])
 		}
-		compare(t, r, head, seen[0])
+		compareWithNetHTTP(t, r, head, seen[0])
 		if !seen[0].Close && (len(seen) != 2 || seen[1].RequestURI != "/next" || seen[1].Host != "next") {
 			t.Errorf("after %q, net/http reads %+v, want the request for /next", input[:end], seen[1:])
 		}
@@ -169,17 +169,17 @@ func FuzzParse(f *testing.F) {
 }
 
 // bodyEnd returns the offset at which a request ends. complete is false if the input ends earlier.
-func bodyEnd(input []byte, h head) (end int, whole bool) {
+func bodyEnd(input []byte, h requestHead) (end int, complete bool) {
 	if h.contentLength >= 0 {
 		return h.length + int(h.contentLength), int64(len(input)-h.length) >= h.contentLength
 	}
-	var c chunks
-	n, err := c.take(input[h.length:])
-	return h.length + n, err == nil && c.part == chunksEnd
+	var c chunkScanner
+	n, err := c.scan(input[h.length:])
+	return h.length + n, err == nil && c.state == chunksEnd
 }
 
 // compareWithNetHTTP fails the test if a parsed request differs from the one that net/http has read.
-func compare(t *testing.T, got *Request, h head, want *seenRequest) {
+func compareWithNetHTTP(t *testing.T, got *Request, h requestHead, want *seenRequest) {
 	t.Helper()
 	if got.Method != want.Method || h.http10 != (want.Proto == "HTTP/1.0") || got.Host != want.Host ||
 		h.contentLength != want.ContentLength {
@@ -206,7 +206,7 @@ func compare(t *testing.T, got *Request, h head, want *seenRequest) {
 }
 
 // referenceServer is a net/http server with in-memory connections.
-type reference struct{ conns chan net.Conn }
+type referenceServer struct{ conns chan net.Conn }
 
 // seenRequest is a request as net/http passed it to its handler.
 type seenRequest struct {
@@ -215,15 +215,15 @@ type seenRequest struct {
 	err  error
 }
 
-func newReference() *reference {
-	r := &reference{conns: make(chan net.Conn)}
+func newReferenceServer() *referenceServer {
+	r := &referenceServer{conns: make(chan net.Conn)}
 	type key struct{}
 	server := &http.Server{
-		MaxHeaderBytes: testHead, DisableGeneralOptionsHandler: true,
+		MaxHeaderBytes: testMaxHeadBytes, DisableGeneralOptionsHandler: true,
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, key{}, c) },
 		Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 			body, err := io.ReadAll(r.Body)
-			c, _ := r.Context().Value(key{}).(*scripted)
+			c, _ := r.Context().Value(key{}).(*scriptedConn)
 			c.seen = append(c.seen, &seenRequest{r, len(body), err})
 		}),
 	}
@@ -232,33 +232,33 @@ func newReference() *reference {
 }
 
 // read returns the requests that net/http reads from this input.
-func (r *reference) read(input []byte) []*seenRequest {
-	c := &scripted{input: bytes.NewReader(input), closed: make(chan struct{})}
+func (r *referenceServer) read(input []byte) []*seenRequest {
+	c := &scriptedConn{input: bytes.NewReader(input), closed: make(chan struct{})}
 	r.conns <- c
 	<-c.closed
 	return c.seen
 }
 
-func (r *reference) Accept() (net.Conn, error) { return <-r.conns, nil }
-func (r *reference) Close() error              { return nil }
-func (r *reference) Addr() net.Addr            { return new(net.TCPAddr) }
+func (r *referenceServer) Accept() (net.Conn, error) { return <-r.conns, nil }
+func (r *referenceServer) Close() error              { return nil }
+func (r *referenceServer) Addr() net.Addr            { return new(net.TCPAddr) }
 
 // scriptedConn is a connection with fixed input that discards its output.
-type scripted struct {
+type scriptedConn struct {
 	input  *bytes.Reader
 	seen   []*seenRequest
 	once   sync.Once
 	closed chan struct{}
 }
 
-func (c *scripted) Read(p []byte) (int, error)  { return c.input.Read(p) }
-func (c *scripted) Write(p []byte) (int, error) { return len(p), nil }
-func (c *scripted) Close() error {
+func (c *scriptedConn) Read(p []byte) (int, error)  { return c.input.Read(p) }
+func (c *scriptedConn) Write(p []byte) (int, error) { return len(p), nil }
+func (c *scriptedConn) Close() error {
 	c.once.Do(func() { close(c.closed) })
 	return nil
 }
-func (c *scripted) LocalAddr() net.Addr              { return new(net.TCPAddr) }
-func (c *scripted) RemoteAddr() net.Addr             { return new(net.TCPAddr) }
-func (c *scripted) SetDeadline(time.Time) error      { return nil }
-func (c *scripted) SetReadDeadline(time.Time) error  { return nil }
-func (c *scripted) SetWriteDeadline(time.Time) error { return nil }
+func (c *scriptedConn) LocalAddr() net.Addr              { return new(net.TCPAddr) }
+func (c *scriptedConn) RemoteAddr() net.Addr             { return new(net.TCPAddr) }
+func (c *scriptedConn) SetDeadline(time.Time) error      { return nil }
+func (c *scriptedConn) SetReadDeadline(time.Time) error  { return nil }
+func (c *scriptedConn) SetWriteDeadline(time.Time) error { return nil }

@@ -20,15 +20,15 @@ const maxEvents = 256
 // runtime's poller, like a goroutine that waits for a file. No thread is therefore blocked, and wake needs no
 // system call. Only wake may be called concurrently.
 type poller struct {
-	fd     int
-	file   *os.File // It wraps fd for the runtime's poller.
-	raw    syscall.RawConn
-	look   func(uintptr) bool // It fetches events without blocking, and reports whether there are any.
-	events [maxEvents]unix.EpollEvent
-	ready  int         // The number of valid entries in events.
-	alarm  time.Time   // When wait must return. It is zero if there is no deadline.
-	woken  bool        // The file's read deadline has expired, by itself or through wake.
-	parked atomic.Bool // The loop is in wait, so wake must interrupt it.
+	fd              int
+	file            *os.File // It wraps fd for the runtime's poller.
+	raw             syscall.RawConn
+	pollOnce        func(uintptr) bool // It fetches events without blocking, and reports whether there are any.
+	events          [maxEvents]unix.EpollEvent
+	ready           int         // The number of valid entries in events.
+	deadline        time.Time   // When wait must return. It is zero if there is no deadline.
+	deadlineExpired bool        // The file's read deadline has expired, by itself or through wake.
+	parked          atomic.Bool // The loop is in wait, so wake must interrupt it.
 }
 
 func newPoller() (*poller, error) {
@@ -44,7 +44,7 @@ func newPoller() (*poller, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("poll epoll instance: %w", err), p.file.Close())
 	}
-	p.look = func(uintptr) bool {
+	p.pollOnce = func(uintptr) bool {
 		p.ready, _ = unix.EpollWait(p.fd, p.events[:], 0) // An interrupted call counts as no events, and is repeated.
 		return p.ready > 0
 	}
@@ -64,24 +64,24 @@ func (p *poller) wake() {
 // called or until passes. A zero until means no deadline. It does not block if busy returns true. Code that makes
 // busy return true must call wake afterward.
 func (p *poller) wait(until time.Time, busy func() bool) []unix.EpollEvent {
-	p.setAlarm(until)
+	p.setDeadline(until)
 	p.parked.Store(true)
-	now := busy()
-	if !now {
+	isBusy := busy()
+	if !isBusy {
 		p.ready = 0
-		p.woken = p.raw.Read(p.look) != nil // The read fails when the deadline expires.
+		p.deadlineExpired = p.raw.Read(p.pollOnce) != nil // The read fails when the deadline expires.
 	}
 	p.parked.Store(false)
-	if now || p.woken {
-		p.look(0)
+	if isBusy || p.deadlineExpired {
+		p.pollOnce(0)
 	}
 	return p.events[:max(p.ready, 0)]
 }
 
 // setDeadline sets the time at which wait returns. It also resets the file's deadline after wake has used it.
-func (p *poller) setAlarm(at time.Time) {
-	if p.woken || !at.Equal(p.alarm) {
-		p.alarm, p.woken = at, false
+func (p *poller) setDeadline(at time.Time) {
+	if p.deadlineExpired || !at.Equal(p.deadline) {
+		p.deadline, p.deadlineExpired = at, false
 		_ = p.file.SetReadDeadline(at) // It cannot fail, because the file is open and pollable.
 	}
 }

@@ -21,15 +21,15 @@ const maxLoops = 4
 // New returns a server with the handler and the limits of server. It accepts at most maxConns connections at a
 // time, and further clients wait. The handler should implement Handler. server serves the requests that the loops
 // cannot, and must not be used otherwise.
-func New(server *http.Server, conns int, secure Secure) Server {
-	s := &loops{http: server, maxConns: conns, secure: secure, closed: make(chan struct{})}
+func New(server *http.Server, maxConns int, secure Secure) Server {
+	s := &loopServer{http: server, maxConns: maxConns, secure: secure, closed: make(chan struct{})}
 	s.handler, _ = server.Handler.(Handler)
 	const slack = 4 << 10 // net/http allows this much beyond MaxHeaderBytes.
-	s.maxHead = min(cmp.Or(server.MaxHeaderBytes, http.DefaultMaxHeaderBytes)+slack, maxInput-maxLoopBody)
+	s.maxHeadBytes = min(cmp.Or(server.MaxHeaderBytes, http.DefaultMaxHeaderBytes)+slack, maxInput-maxLoopBody)
 	server.ReadHeaderTimeout = cmp.Or(server.ReadHeaderTimeout, server.ReadTimeout) // net/http has the same defaults.
 	server.IdleTimeout = cmp.Or(server.IdleTimeout, server.ReadTimeout)
-	s.lent = newConnQueue(conns)
-	s.http2 = newHTTP2Server(server, conns)
+	s.lentQueue = newConnQueue(maxConns)
+	s.http2 = newHTTP2Server(server, maxConns)
 	server.ConnState = func(c net.Conn, state http.ConnState) {
 		if l, ok := c.(interface{ markIdle() }); ok && state == http.StateIdle {
 			l.markIdle()
@@ -40,28 +40,28 @@ func New(server *http.Server, conns int, secure Secure) Server {
 
 // loopServer implements Server with event loops. It runs one goroutine per loop, the goroutines of net/http, and
 // the caller of Serve, which accepts connections. They end with the last connection after Shutdown or Close.
-type loops struct {
-	http     *http.Server
-	handler  Handler // If it is nil, net/http serves all requests.
-	lent     *connQueue
-	http2    http2Server
-	secure   Secure
-	maxConns int
-	maxHead  int
-	open     sync.WaitGroup // It counts the connections that belong to a loop.
+type loopServer struct {
+	http         *http.Server
+	handler      Handler // If it is nil, net/http serves all requests.
+	lentQueue    *connQueue
+	http2        http2Server
+	secure       Secure
+	maxConns     int
+	maxHeadBytes int
+	openConns    sync.WaitGroup // It counts the connections that belong to a loop.
 
 	draining atomic.Bool   // Connections close when they are idle, or after their response.
 	closed   chan struct{} // Closing this channel closes the listener.
 
-	mu  sync.Mutex
-	all []*loop // It is empty before Serve.
+	mu    sync.Mutex
+	loops []*loop // It is empty before Serve.
 }
 
 // Serve implements Server. l must accept sockets.
-func (s *loops) Serve(l net.Listener) error {
+func (s *loopServer) Serve(l net.Listener) error {
 	l = s.secure.apply(newSocketListener(l, s.maxConns))
 	defer l.Close()
-	if err := s.start(min(maxLoops, (runtime.GOMAXPROCS(0)+1)/2)); err != nil {
+	if err := s.startLoops(min(maxLoops, (runtime.GOMAXPROCS(0)+1)/2)); err != nil {
 		return err
 	}
 	go s.serveLent()
@@ -79,20 +79,20 @@ func (s *loops) Serve(l net.Listener) error {
 }
 
 // serveLent lets net/http serve lent connections, and closes those that are lent too late.
-func (s *loops) serveLent() {
-	_ = s.http.Serve(s.lent) // It returns only ErrServerClosed.
-	left := s.left()
+func (s *loopServer) serveLent() {
+	_ = s.http.Serve(s.lentQueue) // It returns only ErrServerClosed.
+	allClosed := s.allConnsClosed()
 	for {
 		select {
-		case c := <-s.lent.conns:
+		case c := <-s.lentQueue.conns:
 			_ = c.Close()
-		case <-left:
+		case <-allClosed:
 			return
 		}
 	}
 }
 
-func (s *loops) start(n int) error {
+func (s *loopServer) startLoops(n int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.draining.Load() {
@@ -101,35 +101,35 @@ func (s *loops) start(n int) error {
 	for range n {
 		l, err := newLoop(s)
 		if err != nil {
-			for _, l := range s.all {
+			for _, l := range s.loops {
 				l.post(task{do: l.stop})
 			}
 			return err
 		}
-		s.all = append(s.all, l)
+		s.loops = append(s.loops, l)
 		go l.run()
 	}
 	return nil
 }
 
 // accept distributes new connections to the loops in turn.
-func (s *loops) accept(from net.Listener) error {
+func (s *loopServer) accept(listener net.Listener) error {
 	const longestPause = time.Second
 	pause := 5 * time.Millisecond
 	for next := 0; ; next++ {
-		c, err := from.Accept()
+		c, err := listener.Accept()
 		if err == nil {
 			pause = 5 * time.Millisecond
-			if !s.take(c, s.all[next%len(s.all)]) {
+			if !s.assignConn(c, s.loops[next%len(s.loops)]) {
 				_ = c.Close()
 			}
 			continue
 		}
-		var passing interface{ Temporary() bool }
+		var temporary interface{ Temporary() bool }
 		switch {
 		case s.draining.Load():
 			return http.ErrServerClosed
-		case !errors.As(err, &passing) || !passing.Temporary():
+		case !errors.As(err, &temporary) || !temporary.Temporary():
 			return err
 		}
 		select { // The process probably has too many open files, so back off.
@@ -142,7 +142,7 @@ func (s *loops) accept(from net.Listener) error {
 
 // assignConn passes a new connection to a loop, or to net/http if it uses HTTP/2. It returns false if the
 // connection must be closed instead.
-func (s *loops) take(stream net.Conn, l *loop) bool {
+func (s *loopServer) assignConn(stream net.Conn, l *loop) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.draining.Load() {
@@ -158,30 +158,30 @@ func (s *loops) take(stream net.Conn, l *loop) bool {
 		return false
 	}
 	c := &conn{loop: l, stream: stream, socket: socket, tlsState: tlsState}
-	s.open.Add(1)
-	l.post(task{do: c.opened})
+	s.openConns.Add(1)
+	l.post(task{do: c.onOpen})
 	return true
 }
 
 // allConnsClosed returns a channel that is closed once all connections of the loops are closed. The server must
 // have stopped accepting connections.
-func (s *loops) left() <-chan struct{} {
-	left := make(chan struct{})
+func (s *loopServer) allConnsClosed() <-chan struct{} {
+	done := make(chan struct{})
 	go func() {
-		s.open.Wait()
-		close(left)
+		s.openConns.Wait()
+		close(done)
 	}()
-	return left
+	return done
 }
 
 // Shutdown implements Server.
-func (s *loops) Shutdown(ctx context.Context) error {
+func (s *loopServer) Shutdown(ctx context.Context) error {
 	s.stopAccepting((*loop).drain)
 	if err := s.http2.Shutdown(ctx); err != nil {
 		return err
 	}
 	select {
-	case <-s.left():
+	case <-s.allConnsClosed():
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -189,20 +189,20 @@ func (s *loops) Shutdown(ctx context.Context) error {
 }
 
 // Close implements Server.
-func (s *loops) Close() error {
+func (s *loopServer) Close() error {
 	s.stopAccepting((*loop).stop)
 	return errors.Join(s.http.Close(), s.http2.Close())
 }
 
 // stopAccepting makes Serve return, and runs onEachLoop on every loop.
-func (s *loops) stopAccepting(then func(*loop)) {
+func (s *loopServer) stopAccepting(onEachLoop func(*loop)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.draining.Swap(true) {
 		close(s.closed)
 		s.http.SetKeepAlivesEnabled(false)
 	}
-	for _, l := range s.all {
-		l.post(task{do: func() { then(l) }})
+	for _, l := range s.loops {
+		l.post(task{do: func() { onEachLoop(l) }})
 	}
 }

@@ -20,17 +20,17 @@ import (
 )
 
 // echoHandler responds with a description of the request. It serves paths below /async without blocking.
-type echo struct {
-	gone   chan struct{} // It receives a value when the client of a /wait request disconnects.
-	begun  chan struct{} // It receives a value when a /wait request starts.
-	onward chan struct{} // Closing it lets the /wait requests respond.
+type echoHandler struct {
+	disconnected chan struct{} // It receives a value when the client of a /wait request disconnects.
+	started      chan struct{} // It receives a value when a /wait request starts.
+	release      chan struct{} // Closing it lets the /wait requests respond.
 }
 
-func newEcho() *echo {
-	return &echo{gone: make(chan struct{}, 1), begun: make(chan struct{}, 1), onward: make(chan struct{})}
+func newEchoHandler() *echoHandler {
+	return &echoHandler{disconnected: make(chan struct{}, 1), started: make(chan struct{}, 1), release: make(chan struct{})}
 }
 
-func (e *echo) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (e *echoHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	finished := make(chan func(), 1)
 	x := &Exchange{Finish: func(respond func()) { finished <- respond }}
 	x.Request.CopyFrom(r)
@@ -45,7 +45,7 @@ func (e *echo) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(x.Response.Body)
 }
 
-func (e *echo) ServeAsync(x *Exchange) bool {
+func (e *echoHandler) ServeAsync(x *Exchange) bool {
 	if !strings.HasPrefix(x.Request.Path, "/async") {
 		return false
 	}
@@ -53,10 +53,10 @@ func (e *echo) ServeAsync(x *Exchange) bool {
 	return true
 }
 
-func (e *echo) serve(x *Exchange, addHeader func(name, value string), bodyErr error) {
+func (e *echoHandler) serve(x *Exchange, addHeader func(name, value string), bodyErr error) {
 	r, finish := &x.Request, x.Finish
 	text := fmt.Sprintf("%s %s %s %d %.100q %v", r.Method, r.Path, r.Header.Get("A"), len(r.Body), r.Body, bodyErr)
-	answer := func() {
+	response := func() {
 		addHeader("Content-Type", "text/plain")
 		addHeader("X-Two", "a")
 		addHeader("X-Two", "b\r\nc")
@@ -69,26 +69,26 @@ func (e *echo) serve(x *Exchange, addHeader func(name, value string), bodyErr er
 	}
 	switch {
 	case strings.HasSuffix(r.Path, "/wait"):
-		e.begun <- struct{}{}
+		e.started <- struct{}{}
 		go func() {
 			select {
 			case <-r.Context.Done():
-				e.gone <- struct{}{}
-			case <-e.onward:
+				e.disconnected <- struct{}{}
+			case <-e.release:
 			}
-			finish(answer)
+			finish(response)
 		}()
 	case strings.HasSuffix(r.Path, "/now"):
-		finish(answer)
+		finish(response)
 	default:
-		go finish(answer)
+		go finish(response)
 	}
 }
 
-func limits(h http.Handler) *http.Server {
+func newHTTPServer(h http.Handler) *http.Server {
 	return &http.Server{
 		Handler: h, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second,
-		IdleTimeout: 10 * time.Second, MaxHeaderBytes: testHead, ErrorLog: log.New(io.Discard, "", 0),
+		IdleTimeout: 10 * time.Second, MaxHeaderBytes: testMaxHeadBytes, ErrorLog: log.New(io.Discard, "", 0),
 	}
 }
 
@@ -103,7 +103,7 @@ func send(t testing.TB, c net.Conn, pieces ...string) {
 }
 
 // readUntilClosed returns everything that the server sends until it closes the connection.
-func rest(t *testing.T, c net.Conn) string {
+func readUntilClosed(t *testing.T, c net.Conn) string {
 	t.Helper()
 	_ = c.SetReadDeadline(time.Now().Add(30 * time.Second))
 	b, err := io.ReadAll(c)
@@ -113,7 +113,7 @@ func rest(t *testing.T, c net.Conn) string {
 	return string(b)
 }
 
-var date = regexp.MustCompile(`Date: .*\r\n`)
+var dateField = regexp.MustCompile(`Date: .*\r\n`)
 
 // closeField matches the only header field that the two servers write at different positions.
 var closeField = regexp.MustCompile(`(Connection: close\r\n)((?:.+\r\n)*)`)
@@ -129,7 +129,7 @@ func testSameAsNetHTTP(t *testing.T, tr transport) {
 		slow = "GET /slow" + host + "Connection: close\r\n\r\n"
 	)
 	large := strings.Repeat("x", maxLoopBody+1)
-	ours, theirs := tr.serve(t, limits(newEcho()), 100), tr.serveNetHTTP(t, limits(newEcho()))
+	ours, theirs := tr.serve(t, newHTTPServer(newEchoHandler()), 100), tr.serveNetHTTP(t, newHTTPServer(newEchoHandler()))
 	for name, pieces := range map[string][]string{
 		"one":               {last},
 		"bytes":             strings.SplitAfter("POST /async"+host+"Content-Length: 2\r\nA: b\r\n\r\nxy"+last, ""),
@@ -155,13 +155,13 @@ func testSameAsNetHTTP(t *testing.T, tr transport) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got [2]string
-			for i, server := range []*serving{ours, theirs} {
+			for i, server := range []*testServer{ours, theirs} {
 				c := server.dial(t)
 				send(t, c, pieces...)
 				if name == "ends early" {
 					c.closeWrite()
 				}
-				got[i] = closeField.ReplaceAllString(date.ReplaceAllString(rest(t, c), ""), "$2$1")
+				got[i] = closeField.ReplaceAllString(dateField.ReplaceAllString(readUntilClosed(t, c), ""), "$2$1")
 			}
 			if got[0] != got[1] {
 				t.Errorf("got\n%.1000s\nwant, as from net/http,\n%.1000s\n(%d and %d responses)", got[0], got[1],
@@ -173,18 +173,18 @@ func testSameAsNetHTTP(t *testing.T, tr transport) {
 
 // TestMalformedRequests checks that a malformed request gets a 400 or 431 response, and that nothing after it is
 // served.
-func TestRefused(t *testing.T) { eachTransport(t, testRefused) }
+func TestMalformedRequests(t *testing.T) { eachTransport(t, testMalformedRequests) }
 
-func testRefused(t *testing.T, tr transport) {
-	s := tr.serve(t, limits(newEcho()), 100)
+func testMalformedRequests(t *testing.T, tr transport) {
+	s := tr.serve(t, newHTTPServer(newEchoHandler()), 100)
 	for request, status := range map[string]string{
 		"GET / HTTP/1.1\n\n": "400",
 		"POST /async HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\nGET / HTTP/1.1\r\nHost: a\r\n\r\n": "400",
-		"GET / HTTP/1.1\r\nHost: a\r\nA: " + strings.Repeat("b", 2*testHead):                                                                   "431",
+		"GET / HTTP/1.1\r\nHost: a\r\nA: " + strings.Repeat("b", 2*testMaxHeadBytes):                                                           "431",
 	} {
 		c := s.dial(t)
 		send(t, c, request)
-		if got := rest(t, c); !strings.HasPrefix(got, "HTTP/1.1 "+status) || strings.Count(got, "HTTP/1.1 ") != 1 || !strings.Contains(got, "Connection: close") || !strings.HasSuffix(got, "\n") {
+		if got := readUntilClosed(t, c); !strings.HasPrefix(got, "HTTP/1.1 "+status) || strings.Count(got, "HTTP/1.1 ") != 1 || !strings.Contains(got, "Connection: close") || !strings.HasSuffix(got, "\n") {
 			t.Errorf("%.100q got %q, want a single %s response that closes the connection", request, got, status)
 		}
 	}
@@ -192,11 +192,11 @@ func testRefused(t *testing.T, tr transport) {
 
 // TestClientDisconnects checks that a handler learns of a disconnect immediately, on a loop and with net/http, even
 // if the client has pipelined another request.
-func TestClientLeaves(t *testing.T) { eachTransport(t, testClientLeaves) }
+func TestClientDisconnects(t *testing.T) { eachTransport(t, testClientDisconnects) }
 
-func testClientLeaves(t *testing.T, tr transport) {
-	e := newEcho()
-	s := tr.serve(t, limits(e), 100)
+func testClientDisconnects(t *testing.T, tr transport) {
+	e := newEchoHandler()
+	s := tr.serve(t, newHTTPServer(e), 100)
 	for _, request := range []string{
 		"GET /async/wait HTTP/1.1\r\nHost: a\r\n\r\n",
 		"GET /wait HTTP/1.1\r\nHost: a\r\n\r\n",
@@ -204,30 +204,30 @@ func testClientLeaves(t *testing.T, tr transport) {
 	} {
 		c := s.dial(t)
 		send(t, c, request)
-		<-e.begun
+		<-e.started
 		_ = c.Close()
-		<-e.gone
+		<-e.disconnected
 	}
-	if err := s.Shutdown(t.Context()); err != nil || len(e.begun) != 0 {
-		t.Errorf("Shutdown returned %v and %d requests started after their client disconnected, want nil and 0", err, len(e.begun))
+	if err := s.Shutdown(t.Context()); err != nil || len(e.started) != 0 {
+		t.Errorf("Shutdown returned %v and %d requests started after their client disconnected, want nil and 0", err, len(e.started))
 	}
 }
 
 // abandonableHandler is a handler whose requests end only when they are abandoned.
-type abandonable struct {
+type abandonableHandler struct {
 	http.Handler
 	begun chan struct{}
 	once  sync.Once
 	x     *Exchange
 }
 
-func (h *abandonable) ServeAsync(x *Exchange) bool {
+func (h *abandonableHandler) ServeAsync(x *Exchange) bool {
 	h.x, x.Pending = x, h
 	close(h.begun)
 	return true
 }
 
-func (h *abandonable) Abandon() {
+func (h *abandonableHandler) Abandon() {
 	h.once.Do(func() { h.x.Finish(func() { h.x.Response.Status = http.StatusGatewayTimeout }) })
 }
 
@@ -235,8 +235,8 @@ func (h *abandonable) Abandon() {
 // would wait for it forever.
 func TestAbandon(t *testing.T) {
 	eachTransport(t, func(t *testing.T, tr transport) {
-		h := &abandonable{begun: make(chan struct{})}
-		s := tr.serve(t, limits(h), 1)
+		h := &abandonableHandler{begun: make(chan struct{})}
+		s := tr.serve(t, newHTTPServer(h), 1)
 		c := s.dial(t)
 		send(t, c, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
 		<-h.begun
@@ -252,17 +252,17 @@ func TestPanic(t *testing.T) { eachTransport(t, testPanic) }
 
 func testPanic(t *testing.T, tr transport) {
 	var text bytes.Buffer
-	server := limits(newEcho())
+	server := newHTTPServer(newEchoHandler())
 	server.ErrorLog = log.New(&text, "", 0)
 	s := tr.serve(t, server, 100)
 	c := s.dial(t)
 	send(t, c, "GET /async/panic HTTP/1.1\r\nHost: a\r\n\r\n")
-	if got := rest(t, c); got != "" {
+	if got := readUntilClosed(t, c); got != "" {
 		t.Errorf("the request that panicked got %q, want no response", got)
 	}
 	c = s.dial(t)
 	send(t, c, "GET /async/close HTTP/1.1\r\nHost: a\r\n\r\n")
-	if got := rest(t, c); !strings.HasPrefix(got, "HTTP/1.1 202") {
+	if got := readUntilClosed(t, c); !strings.HasPrefix(got, "HTTP/1.1 202") {
 		t.Errorf("the next connection got %q, want status 202", got)
 	}
 	if err := s.Shutdown(t.Context()); err != nil || !strings.Contains(text.String(), "on purpose") {
@@ -275,33 +275,33 @@ func testPanic(t *testing.T, tr transport) {
 func TestShutdown(t *testing.T) { eachTransport(t, testShutdown) }
 
 func testShutdown(t *testing.T, tr transport) {
-	e := newEcho()
-	s := tr.serve(t, limits(e), 100)
+	e := newEchoHandler()
+	s := tr.serve(t, newHTTPServer(e), 100)
 	idle := s.dial(t)
 	send(t, idle, "GET /async HTTP/1.1\r\nHost: a\r\n\r\n")
-	answer := bufio.NewReader(idle)
-	if r, err := http.ReadResponse(answer, nil); err != nil || r.StatusCode != http.StatusAccepted {
+	response := bufio.NewReader(idle)
+	if r, err := http.ReadResponse(response, nil); err != nil || r.StatusCode != http.StatusAccepted {
 		t.Fatalf("the first request got %v, %v, want status 202", r, err)
 	}
 	var busy []net.Conn
 	for _, path := range []string{"/async/wait", "/wait"} {
 		c := s.dial(t)
 		send(t, c, "GET "+path+" HTTP/1.1\r\nHost: a\r\n\r\n")
-		<-e.begun
+		<-e.started
 		busy = append(busy, c)
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- s.Shutdown(t.Context()) }()
-	if err := <-s.ended; !errors.Is(err, http.ErrServerClosed) {
+	if err := <-s.serveErr; !errors.Is(err, http.ErrServerClosed) {
 		t.Errorf("Serve returned %v, want ErrServerClosed", err)
 	}
-	_, _ = io.Copy(io.Discard, answer) // This returns when the idle connection is closed.
+	_, _ = io.Copy(io.Discard, response) // This returns when the idle connection is closed.
 	if len(ended) != 0 {
 		t.Error("Shutdown returned while requests were in flight, want it to wait")
 	}
-	close(e.onward)
+	close(e.release)
 	for _, c := range busy {
-		if got := rest(t, c); !strings.HasPrefix(got, "HTTP/1.1 202") || !strings.Contains(got, "Connection: close") {
+		if got := readUntilClosed(t, c); !strings.HasPrefix(got, "HTTP/1.1 202") || !strings.Contains(got, "Connection: close") {
 			t.Errorf("a request in flight got %q, want status 202 with Connection: close", got)
 		}
 	}
@@ -315,14 +315,14 @@ func testShutdown(t *testing.T, tr transport) {
 }
 
 // TestCloseAfterShutdownTimeout checks that Close closes the remaining connections and cancels their requests.
-func TestShutdownThatTakesTooLong(t *testing.T) { eachTransport(t, testShutdownThatTakesTooLong) }
+func TestCloseAfterShutdownTimeout(t *testing.T) { eachTransport(t, testCloseAfterShutdownTimeout) }
 
-func testShutdownThatTakesTooLong(t *testing.T, tr transport) {
-	e := newEcho()
-	s := tr.serve(t, limits(e), 100)
+func testCloseAfterShutdownTimeout(t *testing.T, tr transport) {
+	e := newEchoHandler()
+	s := tr.serve(t, newHTTPServer(e), 100)
 	for _, path := range []string{"/async/wait", "/wait"} {
 		send(t, s.dial(t), "GET "+path+" HTTP/1.1\r\nHost: a\r\n\r\n")
-		<-e.begun
+		<-e.started
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -332,8 +332,8 @@ func testShutdownThatTakesTooLong(t *testing.T, tr transport) {
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
-	<-e.gone
-	<-e.gone
+	<-e.disconnected
+	<-e.disconnected
 }
 
 // TestTimeouts checks that clients that send nothing or half a head are disconnected, and that a request with half
@@ -341,7 +341,7 @@ func testShutdownThatTakesTooLong(t *testing.T, tr transport) {
 func TestTimeouts(t *testing.T) { eachTransport(t, testTimeouts) }
 
 func testTimeouts(t *testing.T, tr transport) {
-	server := limits(newEcho())
+	server := newHTTPServer(newEchoHandler())
 	server.ReadHeaderTimeout = time.Millisecond
 	server.ReadTimeout = time.Second
 	server.IdleTimeout = time.Millisecond
@@ -358,7 +358,7 @@ func testTimeouts(t *testing.T, tr transport) {
 		all.Go(func() {
 			c := s.dial(t)
 			send(t, c, sent)
-			if got := rest(t, c); !strings.HasPrefix(got, want) || want == "" && got != "" {
+			if got := readUntilClosed(t, c); !strings.HasPrefix(got, want) || want == "" && got != "" {
 				t.Errorf("sending %q got the response %q, want %q", sent, got, want)
 			}
 		})
@@ -369,7 +369,7 @@ func testTimeouts(t *testing.T, tr transport) {
 // TestNoTimeout checks that a timeout of 0 means no timeout, as in net/http.
 func TestNoTimeout(t *testing.T) {
 	l := &loop{now: time.Now()}
-	if none, some := l.after(0), l.after(time.Second); !none.IsZero() || some.Sub(l.now) != time.Second {
+	if none, some := l.deadlineAfter(0), l.deadlineAfter(time.Second); !none.IsZero() || some.Sub(l.now) != time.Second {
 		t.Errorf("the deadlines for 0 and 1s are %v and %v, want the zero time and one second from now", none, some)
 	}
 }
@@ -378,7 +378,7 @@ func TestNoTimeout(t *testing.T) {
 func TestConnectionLimit(t *testing.T) { eachTransport(t, testConnectionLimit) }
 
 func testConnectionLimit(t *testing.T, tr transport) {
-	s := tr.serve(t, limits(newEcho()), 1)
+	s := tr.serve(t, newHTTPServer(newEchoHandler()), 1)
 	first, second := s.dial(t), s.dial(t)
 	go send(t, second, "GET /async/close HTTP/1.1\r\nHost: a\r\n\r\n") // With TLS, this waits for the handshake.
 	send(t, first, "GET /async HTTP/1.1\r\nHost: a\r\n\r\n")
@@ -386,7 +386,7 @@ func testConnectionLimit(t *testing.T, tr transport) {
 		t.Fatalf("the first client got %v, %v, want status 202", r, err)
 	}
 	_ = first.Close()
-	if got := rest(t, second); !strings.HasPrefix(got, "HTTP/1.1 202") {
+	if got := readUntilClosed(t, second); !strings.HasPrefix(got, "HTTP/1.1 202") {
 		t.Errorf("the second client got %q, want status 202", got)
 	}
 }
@@ -395,19 +395,19 @@ func testConnectionLimit(t *testing.T, tr transport) {
 func TestSlowReader(t *testing.T) { eachTransport(t, testSlowReader) }
 
 func testSlowReader(t *testing.T, tr transport) {
-	s := tr.serve(t, limits(newEcho()), 100)
+	s := tr.serve(t, newHTTPServer(newEchoHandler()), 100)
 	c := s.dial(t)
 	_ = c.tcp.SetReadBuffer(64 << 10)
 	const n = 5000
-	value := strings.Repeat("a", testHead/2)
+	value := strings.Repeat("a", testMaxHeadBytes/2)
 	go func() {
 		for range n {
 			_, _ = io.WriteString(c, "GET /async/now HTTP/1.1\r\nHost: a\r\nA: "+value+"\r\n\r\n")
 		}
 	}()
-	answers := bufio.NewReader(c)
+	responses := bufio.NewReader(c)
 	for i := range n {
-		r, err := http.ReadResponse(answers, nil)
+		r, err := http.ReadResponse(responses, nil)
 		if err != nil {
 			t.Fatalf("reading response %d failed with %v, want a valid response", i, err)
 		}

@@ -16,24 +16,24 @@ import (
 )
 
 // protocolHandler responds with the server that called it, the protocol and the TLS state.
-type describer struct{}
+type protocolHandler struct{}
 
-func describe(how, proto string, state *tls.ConnectionState) []byte {
+func describeProtocol(how, proto string, state *tls.ConnectionState) []byte {
 	certified := state != nil && len(state.VerifiedChains) > 0
 	return fmt.Appendf(nil, "%s %s tls=%t certified=%t", how, proto, state != nil, certified)
 }
 
-func (describer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	_, _ = w.Write(describe("net/http", r.Proto, r.TLS))
+func (protocolHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	_, _ = w.Write(describeProtocol("net/http", r.Proto, r.TLS))
 }
 
-func (describer) ServeAsync(x *Exchange) bool {
+func (protocolHandler) ServeAsync(x *Exchange) bool {
 	if x.Request.Path != "/async" {
 		return false
 	}
 	x.Finish(func() {
 		x.Response.Status = http.StatusOK
-		x.Response.Body = describe("loop", "HTTP/1.1", x.Request.TLS)
+		x.Response.Body = describeProtocol("loop", "HTTP/1.1", x.Request.TLS)
 	})
 	return true
 }
@@ -58,11 +58,11 @@ func get(client *http.Client, url string) (string, error) {
 
 // TestTLSStateOnEveryPath checks that a loop serves HTTP/1.1 over TLS, and that the handler sees the TLS state on
 // every path.
-func TestWhoServesTLS(t *testing.T) {
+func TestTLSStateOnEveryPath(t *testing.T) {
 	tr, member := newTLSTransport(t, true)
 	certified := tr.client.Clone()
 	certified.Certificates = member
-	s := tr.serve(t, limits(describer{}), 100)
+	s := tr.serve(t, newHTTPServer(protocolHandler{}), 100)
 	for _, c := range []struct {
 		client    *http.Client
 		url, want string
@@ -87,7 +87,7 @@ func TestWhoServesTLS(t *testing.T) {
 func TestPlainHTTPOnTLSPort(t *testing.T) {
 	tr, _ := newTLSTransport(t, false)
 	tr.client = nil
-	c := tr.serve(t, limits(describer{}), 1).dial(t)
+	c := tr.serve(t, newHTTPServer(protocolHandler{}), 1).dial(t)
 	send(t, c, "GET /async HTTP/1.1\r\nHost: a\r\n\r\n")
 	if got, _ := io.ReadAll(c); !strings.Contains(string(got), "requires TLS") {
 		t.Errorf("got %q, want a message that the port requires TLS", got)
@@ -112,7 +112,7 @@ func (c *recordingConn) Write(p []byte) (int, error) {
 // The server must get as far as the first part allows, and continue with the second.
 func TestRecordBoundaries(t *testing.T) {
 	tr, _ := newTLSTransport(t, false)
-	s := tr.serve(t, limits(describer{}), 100)
+	s := tr.serve(t, newHTTPServer(protocolHandler{}), 100)
 	raw := &recordingConn{Conn: s.dial(t).tcp}
 	secure := tls.Client(raw, tr.client)
 	if err := secure.Handshake(); err != nil {
@@ -146,7 +146,7 @@ func TestRecordBoundaries(t *testing.T) {
 // TestCorruptRecord checks that a connection ends at invalid input, and that its slot is free again.
 func TestCorruptRecord(t *testing.T) {
 	tr, _ := newTLSTransport(t, false)
-	s := tr.serve(t, limits(describer{}), 1)
+	s := tr.serve(t, newHTTPServer(protocolHandler{}), 1)
 	c := s.dial(t)
 	send(t, c, "GET /async HTTP/1.1\r\n")
 	send(t, c.tcp, "\x17\x03\x03\x00\x20"+strings.Repeat("x", 0x20))
@@ -161,23 +161,23 @@ func TestCorruptRecord(t *testing.T) {
 // TestHTTP2Shutdown checks that a shutdown waits for an HTTP/2 request, and then closes its connection.
 func TestHTTP2Shutdown(t *testing.T) {
 	tr, _ := newTLSTransport(t, false)
-	e := newEcho()
-	s := tr.serve(t, limits(e), 100)
+	e := newEchoHandler()
+	s := tr.serve(t, newHTTPServer(e), 100)
 	result := make(chan error, 1)
 	go func() {
 		_, err := get(httpClient(tr.client, true), "https://"+s.addr+"/wait")
 		result <- err
 	}()
-	<-e.begun
+	<-e.started
 	ended := make(chan error, 1)
 	go func() { ended <- s.Shutdown(t.Context()) }()
-	if err := <-s.ended; !errors.Is(err, http.ErrServerClosed) {
+	if err := <-s.serveErr; !errors.Is(err, http.ErrServerClosed) {
 		t.Errorf("Serve ended with %v, want ErrServerClosed", err)
 	}
 	if len(ended) != 0 {
 		t.Error("the shutdown did not wait for the request")
 	}
-	close(e.onward)
+	close(e.release)
 	if err := errors.Join(<-result, <-ended); err != nil {
 		t.Errorf("want the request and the shutdown to succeed, got %v", err)
 	}
@@ -186,7 +186,7 @@ func TestHTTP2Shutdown(t *testing.T) {
 // TestHTTP2ConnectionLimit checks that an HTTP/2 connection frees its slot when it closes.
 func TestHTTP2ConnectionLimit(t *testing.T) {
 	tr, _ := newTLSTransport(t, false)
-	s := tr.serve(t, limits(describer{}), 1)
+	s := tr.serve(t, newHTTPServer(protocolHandler{}), 1)
 	for i := range 3 {
 		client := httpClient(tr.client, true)
 		if _, err := get(client, "https://"+s.addr+"/async"); err != nil {

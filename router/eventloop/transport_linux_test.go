@@ -66,33 +66,33 @@ func eachTransport(t *testing.T, test func(*testing.T, transport)) {
 }
 
 // testServer is a server that runs until the test ends.
-type serving struct {
+type testServer struct {
 	Server
-	client *tls.Config
-	addr   string
-	ended  chan error
+	client   *tls.Config
+	addr     string
+	serveErr chan error
 }
 
 // serve starts this package's server.
-func (tr transport) serve(t testing.TB, server *http.Server, maxConns int) *serving {
+func (tr transport) serve(t testing.TB, server *http.Server, maxConns int) *testServer {
 	t.Helper()
 	return tr.start(t, New(server, maxConns, tr.secure), nil)
 }
 
 // serveNetHTTP starts net/http alone.
-func (tr transport) serveNetHTTP(t testing.TB, server *http.Server) *serving {
+func (tr transport) serveNetHTTP(t testing.TB, server *http.Server) *testServer {
 	t.Helper()
 	return tr.start(t, server, tr.secure)
 }
 
-func (tr transport) start(t testing.TB, s Server, secure Secure) *serving {
+func (tr transport) start(t testing.TB, s Server, secure Secure) *testServer {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	running := &serving{Server: s, client: tr.client, addr: l.Addr().String(), ended: make(chan error, 1)}
-	go func() { running.ended <- s.Serve(secure.apply(l)) }()
+	running := &testServer{Server: s, client: tr.client, addr: l.Addr().String(), serveErr: make(chan error, 1)}
+	go func() { running.serveErr <- s.Serve(secure.apply(l)) }()
 	t.Cleanup(func() { _ = s.Close() })
 	return running
 }
@@ -104,7 +104,7 @@ type clientConn struct {
 }
 
 // dial connects to the server. With TLS, the first read or write performs the handshake.
-func (s *serving) dial(t testing.TB) clientConn {
+func (s *testServer) dial(t testing.TB) clientConn {
 	t.Helper()
 	c, err := net.Dial("tcp", s.addr)
 	if err != nil {

@@ -75,7 +75,7 @@ func (c *Cluster) Leader(shard allocator.ShardID) shardrpc.NodeID {
 func (c *Cluster) Dispatcher(t testing.TB) *shardrpc.Dispatcher {
 	dir := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: len(c.States)})
 	for _, id := range c.nodes {
-		dir.SetMember(id, &node{c: c, id: id})
+		dir.SetMember(id, &node{cluster: c, id: id})
 	}
 	dir.Statuses(t.Context()) // The directory learns the log time from the statuses.
 	d := shardrpc.NewDispatcher(shardrpc.DispatcherConfig{Directory: dir})
@@ -156,7 +156,7 @@ func (c *Cluster) Must(shard allocator.ShardID, cmd []byte) allocator.Result {
 }
 
 // tick advances the log time by a millisecond, and lets a shard do the work that is due. The caller must hold c.Mu.
-func (c *Cluster) pass(shard allocator.ShardID) {
+func (c *Cluster) tick(shard allocator.ShardID) {
 	c.Now++
 	if err := c.States[shard].Begin(c.Now); err != nil {
 		panic(err)
@@ -241,24 +241,24 @@ func (c *Cluster) Reserved(sku allocator.SKU) (sum allocator.Quantity) {
 
 // node implements shardrpc.Node for one node of a Cluster.
 type node struct {
-	c  *Cluster
-	id shardrpc.NodeID
+	cluster *Cluster
+	id      shardrpc.NodeID
 }
 
 // Propose implements shardrpc.Node.
 func (n *node) Propose(p *shardrpc.Proposal) {
 	r := shardrpc.Response{Outcome: shardrpc.NotApplied, Shard: p.Shard}
-	n.c.Mu.Lock()
-	leader := n.c.Leader(p.Shard)
+	n.cluster.Mu.Lock()
+	leader := n.cluster.Leader(p.Shard)
 	switch {
-	case n.c.down[n.id]:
+	case n.cluster.down[n.id]:
 		r.Reason = shardrpc.ReasonUnreachable
 	case leader != n.id:
 		r.Reason, r.Leader = shardrpc.ReasonNotLeader, leader
 	default:
-		r = n.c.serve(p, r)
+		r = n.cluster.serve(p, r)
 	}
-	n.c.Mu.Unlock()
+	n.cluster.Mu.Unlock()
 	if r.Outcome != 0 {
 		p.Done(r)
 	}
@@ -281,22 +281,22 @@ func (c *Cluster) serve(p *shardrpc.Proposal, r shardrpc.Response) shardrpc.Resp
 		r.Reason = shardrpc.ReasonOverloaded
 		return r
 	case Hold:
-		c.held = append(c.held, func() { p.Done(c.done(p)) })
+		c.held = append(c.held, func() { p.Done(c.applyHeld(p)) })
 		return shardrpc.Response{}
 	case Fine:
 	}
 	return shardrpc.Response{Outcome: shardrpc.Applied, Shard: p.Shard, Result: c.apply(p.Shard, p.Command)}
 }
 
-func (c *Cluster) done(p *shardrpc.Proposal) shardrpc.Response {
+func (c *Cluster) applyHeld(p *shardrpc.Proposal) shardrpc.Response {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	return shardrpc.Response{Outcome: shardrpc.Applied, Shard: p.Shard, Result: c.apply(p.Shard, p.Command)}
 }
 
 // checkLeader returns ReasonNone if the node leads the shard. Otherwise, it returns ReasonNotLeader and the leader.
-func (n *node) answers(shard allocator.ShardID) (reason shardrpc.Reason, leader shardrpc.NodeID) {
-	if l := n.c.Leader(shard); l != n.id {
+func (n *node) checkLeader(shard allocator.ShardID) (reason shardrpc.Reason, leader shardrpc.NodeID) {
+	if l := n.cluster.Leader(shard); l != n.id {
 		return shardrpc.ReasonNotLeader, l
 	}
 	return shardrpc.ReasonNone, ""
@@ -304,36 +304,36 @@ func (n *node) answers(shard allocator.ShardID) (reason shardrpc.Reason, leader 
 
 // Buckets implements shardrpc.Node.
 func (n *node) Buckets(_ context.Context, r shardrpc.BucketsRequest) ([]shardrpc.BucketAnswer, error) {
-	n.c.Mu.Lock()
-	defer n.c.Mu.Unlock()
-	if n.c.down[n.id] {
+	n.cluster.Mu.Lock()
+	defer n.cluster.Mu.Unlock()
+	if n.cluster.down[n.id] {
 		return nil, shardrpc.ErrUnreachable
 	}
-	n.c.Reads++
+	n.cluster.Reads++
 	var all []shardrpc.BucketAnswer
 	for _, shard := range r.Shards {
 		a := shardrpc.BucketAnswer{Shard: shard}
-		a.Reason, a.Leader = n.answers(shard)
+		a.Reason, a.Leader = n.checkLeader(shard)
 		if a.Reason == shardrpc.ReasonNone {
-			report := n.c.States[shard].Bucket(r.SKU)
+			report := n.cluster.States[shard].Bucket(r.SKU)
 			for report.Counting { // A real shard finishes this count in the background.
-				n.c.pass(shard)
-				report = n.c.States[shard].Bucket(r.SKU)
+				n.cluster.tick(shard)
+				report = n.cluster.States[shard].Bucket(r.SKU)
 			}
-			if n.c.Bend != nil {
-				n.c.Bend(&report)
+			if n.cluster.Bend != nil {
+				n.cluster.Bend(&report)
 			}
-			a.Report, a.Waiting = &report, n.c.Waiting[shard]
+			a.Report, a.Waiting = &report, n.cluster.Waiting[shard]
 			for _, sku := range r.More {
-				level := n.c.States[shard].Level(sku)
-				level.Metadata = n.c.States[shard].Metadata(sku)
-				if n.c.Bend != nil {
-					n.c.Bend(&level)
+				level := n.cluster.States[shard].Level(sku)
+				level.Metadata = n.cluster.States[shard].Metadata(sku)
+				if n.cluster.Bend != nil {
+					n.cluster.Bend(&level)
 				}
 				a.Levels = append(a.Levels, level)
 			}
 			if len(a.Levels) > 0 {
-				a.Levels[0].Vector = n.c.States[shard].Vector()
+				a.Levels[0].Vector = n.cluster.States[shard].Vector()
 			}
 		}
 		all = append(all, a)
@@ -343,14 +343,14 @@ func (n *node) Buckets(_ context.Context, r shardrpc.BucketsRequest) ([]shardrpc
 
 // Reservation implements shardrpc.Node.
 func (n *node) Reservation(_ context.Context, r shardrpc.ReservationRequest) (a shardrpc.ReservationAnswer, err error) {
-	n.c.Mu.Lock()
-	defer n.c.Mu.Unlock()
-	if n.c.down[n.id] {
+	n.cluster.Mu.Lock()
+	defer n.cluster.Mu.Unlock()
+	if n.cluster.down[n.id] {
 		return a, shardrpc.ErrUnreachable
 	}
-	a.Reason, a.Leader = n.answers(r.ID.Shard)
+	a.Reason, a.Leader = n.checkLeader(r.ID.Shard)
 	if a.Reason == shardrpc.ReasonNone {
-		a.Reservation, a.Found = n.c.States[r.ID.Shard].Sale(r.ID)
+		a.Reservation, a.Found = n.cluster.States[r.ID.Shard].Sale(r.ID)
 		a.Found = a.Found && (r.Late || a.Reservation.Created != 0)
 	}
 	return a, nil
@@ -358,24 +358,24 @@ func (n *node) Reservation(_ context.Context, r shardrpc.ReservationRequest) (a 
 
 // SKUs implements shardrpc.Node.
 func (n *node) SKUs(_ context.Context, r shardrpc.SKUsRequest) (a shardrpc.SKUsAnswer, err error) {
-	n.c.Mu.Lock()
-	defer n.c.Mu.Unlock()
-	if n.c.down[n.id] {
+	n.cluster.Mu.Lock()
+	defer n.cluster.Mu.Unlock()
+	if n.cluster.down[n.id] {
 		return a, shardrpc.ErrUnreachable
 	}
-	a.Reason, a.Leader = n.answers(r.Shard)
+	a.Reason, a.Leader = n.checkLeader(r.Shard)
 	if a.Reason == shardrpc.ReasonNone {
-		view := n.c.States[r.Shard].Freeze()
+		view := n.cluster.States[r.Shard].Freeze()
 		a = r.Of(view, ledger.Names{}.Of(view))
 	}
 	return a, nil
 }
 
 func (n *node) Exist(_ context.Context, r shardrpc.ExistRequest) (a shardrpc.ExistAnswer, err error) {
-	n.c.Mu.Lock()
-	defer n.c.Mu.Unlock()
+	n.cluster.Mu.Lock()
+	defer n.cluster.Mu.Unlock()
 	for i, sku := range r.SKUs {
-		s := n.c.States[r.Shard]
+		s := n.cluster.States[r.Shard]
 		if r.Counts != nil {
 			a.OnHand = append(a.OnHand, s.AfterCount(sku, r.Counts[i]))
 		}
@@ -392,14 +392,14 @@ func (n *node) Exist(_ context.Context, r shardrpc.ExistRequest) (a shardrpc.Exi
 
 // BulkJob implements shardrpc.Node.
 func (n *node) BulkJob(_ context.Context, r shardrpc.BulkJobRequest) (a shardrpc.BulkJobAnswer, err error) {
-	n.c.Mu.Lock()
-	defer n.c.Mu.Unlock()
-	if n.c.down[n.id] {
+	n.cluster.Mu.Lock()
+	defer n.cluster.Mu.Unlock()
+	if n.cluster.down[n.id] {
 		return a, shardrpc.ErrUnreachable
 	}
-	a.Reason, a.Leader = n.answers(allocator.BulkJobShard)
+	a.Reason, a.Leader = n.checkLeader(allocator.BulkJobShard)
 	if a.Reason == shardrpc.ReasonNone {
-		a.Page = n.c.States[allocator.BulkJobShard].BulkJob(r.Job, r.From)
+		a.Page = n.cluster.States[allocator.BulkJobShard].BulkJob(r.Job, r.From)
 	}
 	return a, nil
 }
@@ -409,35 +409,35 @@ func (n *node) History(context.Context, []byte) ([]byte, error) { return nil, ni
 func (n *node) Samples(context.Context, int64) ([]byte, error) { return nil, nil }
 
 func (n *node) Open(_ context.Context, r shardrpc.OpenRequest) (a shardrpc.OpenAnswer, err error) {
-	n.c.Mu.Lock()
-	defer n.c.Mu.Unlock()
-	a.Reason, a.Leader = n.answers(r.Shard)
+	n.cluster.Mu.Lock()
+	defer n.cluster.Mu.Unlock()
+	a.Reason, a.Leader = n.checkLeader(r.Shard)
 	if a.Reason == shardrpc.ReasonNone {
-		view := n.c.States[r.Shard].Freeze()
+		view := n.cluster.States[r.Shard].Freeze()
 		a.Reservations, a.Sales = view.Open(r.Filter, r.Limit), view.Outlived(r.SoldBefore)
 	}
 	return a, nil
 }
 
-func (n *node) Events(_ context.Context, r shardrpc.EventsRequest, take func([]byte) error) (a shardrpc.EventsAnswer, err error) {
-	n.c.Mu.Lock()
+func (n *node) Events(_ context.Context, r shardrpc.EventsRequest, visit func([]byte) error) (a shardrpc.EventsAnswer, err error) {
+	n.cluster.Mu.Lock()
 	var pages [][]byte
 	if r.From == (events.Position{}) {
-		for some := range n.c.States[r.Shard].Freeze().Events() {
-			pages = append(pages, events.AppendEntry(nil, events.Position{Index: n.c.index}, some))
+		for some := range n.cluster.States[r.Shard].Freeze().Events() {
+			pages = append(pages, events.AppendEntry(nil, events.Position{Index: n.cluster.index}, some))
 		}
-		a.Next.Index = n.c.index + 1
+		a.Next.Index = n.cluster.index + 1
 	} else {
 		var page []byte
-		page, a.Next, err = n.c.events[r.Shard].From(r.From)
+		page, a.Next, err = n.cluster.events[r.Shard].From(r.From)
 		if len(page) > 0 {
 			pages = append(pages, page)
 		}
 	}
-	n.c.Mu.Unlock()
+	n.cluster.Mu.Unlock()
 	for _, page := range pages {
 		if err == nil {
-			err = take(page)
+			err = visit(page)
 		}
 	}
 	return a, err
@@ -449,17 +449,17 @@ func (n *node) Levels(context.Context) (shardrpc.LevelStream, error) {
 
 // Status implements shardrpc.Node.
 func (n *node) Status(context.Context) (shardrpc.Status, error) {
-	n.c.Mu.Lock()
-	defer n.c.Mu.Unlock()
+	n.cluster.Mu.Lock()
+	defer n.cluster.Mu.Unlock()
 	s := shardrpc.Status{Node: n.id, ClusterID: "c1", HTTP: "http-" + string(n.id)}
-	if n.c.down[n.id] {
+	if n.cluster.down[n.id] {
 		return shardrpc.Status{}, shardrpc.ErrUnreachable
 	}
-	for i := range n.c.States {
-		leader := n.c.Leader(allocator.ShardID(i))
+	for i := range n.cluster.States {
+		leader := n.cluster.Leader(allocator.ShardID(i))
 		s.Shards = append(s.Shards, shardrpc.ShardStatus{
-			Shard: allocator.ShardID(i), Leader: leader, Ready: leader == n.id, Term: 1, Voters: n.c.nodes,
-			CommitIndex: 7, AppliedIndex: 7, LogTime: n.c.Now,
+			Shard: allocator.ShardID(i), Leader: leader, Ready: leader == n.id, Term: 1, Voters: n.cluster.nodes,
+			CommitIndex: 7, AppliedIndex: 7, LogTime: n.cluster.Now,
 		})
 	}
 	return s, nil

@@ -15,7 +15,7 @@ import (
 )
 
 // shardsExcept returns the numbers of all shards except one.
-func shardsBut(shards int, not allocator.ShardID) (rest []int) {
+func shardsExcept(shards int, not allocator.ShardID) (rest []int) {
 	for s := range shards {
 		if s != int(not) {
 			rest = append(rest, s)
@@ -26,10 +26,10 @@ func shardsBut(shards int, not allocator.ShardID) (rest []int) {
 
 // TestPauseReportsEffectiveTime checks that a pause or a policy change returns once every shard uses it, including
 // shards that never had the SKU.
-func TestPauseSaysWhenItHolds(t *testing.T) {
+func TestPauseReportsEffectiveTime(t *testing.T) {
 	c := newFakeCluster(t, 8)
 	r := c.router(t)
-	put(t, r, "a", 10)
+	mustCreateSKU(t, r, "a", 10)
 	ctx := t.Context()
 	for _, paused := range []bool{true, true, false, false} {
 		before := time.Now()
@@ -48,7 +48,7 @@ func TestPauseSaysWhenItHolds(t *testing.T) {
 		t.Errorf("replacing the policy returned %+v, %v, want version 4 with an effective time", got, err)
 	}
 	// Version 1 needs no confirmation, because there is no older version.
-	put(t, r, "fresh", 10)
+	mustCreateSKU(t, r, "fresh", 10)
 	reads := c.Reads
 	if got, err := r.SetPaused(ctx, "fresh", false); err != nil || got.Version != 1 || got.EffectiveAt == 0 {
 		t.Errorf("resuming a SKU that was never paused returned %+v, %v, want version 1 with an effective time", got, err)
@@ -64,7 +64,7 @@ func TestPauseWaitsForItsMessages(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
-		put(t, r, "a", 10)
+		mustCreateSKU(t, r, "a", 10)
 		c.Undelivered = true
 		began := r.now()
 		done := make(chan Changed, 1)
@@ -87,17 +87,17 @@ func TestPauseWaitsForItsMessages(t *testing.T) {
 
 // TestConcurrentChangesShareReads checks that hundreds of concurrent changes read the shards' policy versions in
 // batches.
-func TestManyChangesLookTogether(t *testing.T) {
+func TestConcurrentChangesShareReads(t *testing.T) {
 	const changes = 500
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
 		for i := range changes {
-			put(t, r, fmt.Sprint(i), 1)
+			mustCreateSKU(t, r, fmt.Sprint(i), 1)
 		}
 		c.Undelivered = true
-		before, ask := c.Reads, r.versions.ask
-		r.versions.ask = func(ctx context.Context, skus []allocator.SKU) []shardrpc.Gathered {
+		before, ask := c.Reads, r.policyReads.fetch
+		r.policyReads.fetch = func(ctx context.Context, skus []allocator.SKU) []shardrpc.Gathered {
 			<-time.After(2 * time.Millisecond) // Simulate network latency.
 			return ask(ctx, skus)
 		}
@@ -123,11 +123,11 @@ func TestManyChangesLookTogether(t *testing.T) {
 
 // TestPauseListsPendingShards checks that the result lists unreachable shards and shards that have not received the
 // change, before the request's deadline.
-func TestPauseNamesWhoIsNotTold(t *testing.T) {
+func TestPauseListsPendingShards(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 6)
 		r := c.router(t)
-		put(t, r, "a", 10)
+		mustCreateSKU(t, r, "a", 10)
 		anchor := allocator.Anchor("a", 6)
 		c.SetDown(c.Leader(anchor+1), true) // That node leads two of the six shards.
 		down := []int{int(anchor+1) % 6, int(anchor+4) % 6}
@@ -150,7 +150,7 @@ func TestPauseNamesWhoIsNotTold(t *testing.T) {
 		c.SetDown(c.Leader(anchor+1), false)
 		c.Undelivered = true
 		got, err := r.SetPaused(t.Context(), "a", false)
-		if want := shardsBut(6, anchor); err != nil || !slices.Equal(got.PendingShards, want) {
+		if want := shardsExcept(6, anchor); err != nil || !slices.Equal(got.PendingShards, want) {
 			t.Errorf("with undelivered messages, got %+v (error %v), want the shards %v pending", got.Effect, err, want)
 		}
 	})
@@ -158,11 +158,11 @@ func TestPauseNamesWhoIsNotTold(t *testing.T) {
 
 // TestOldPolicyInTransit checks that a shard without a bucket does not count as paused. A transfer from before the
 // pause can create an unpaused bucket on a shard that the pause has not reached.
-func TestOldPolicyOnItsWay(t *testing.T) {
+func TestOldPolicyInTransit(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
-		put(t, r, "a", 10)
+		mustCreateSKU(t, r, "a", 10)
 		anchor := allocator.Anchor("a", 3)
 		giver, taker := (anchor+1)%3, (anchor+2)%3
 		c.Mu.Lock()

@@ -11,8 +11,8 @@ import (
 
 // Together, the attempts of Retry and the pauses between them last longer than a leader election.
 const (
-	insistTries = 4
-	insistPause = 500 * time.Millisecond
+	maxRetryAttempts = 4
+	retryInterval    = 500 * time.Millisecond
 )
 
 // IsTransient reports whether a retry may soon succeed after the error. An error that waits for a cluster upgrade
@@ -28,7 +28,7 @@ func Passing(err error) bool {
 // because their client cannot retry individual SKUs.
 func Insist(ctx context.Context, try func() error) error {
 	for n := 1; ; n++ {
-		if err := try(); n == insistTries || !Passing(err) || !sleep.For(ctx, insistPause) {
+		if err := try(); n == maxRetryAttempts || !Passing(err) || !sleep.For(ctx, retryInterval) {
 			return err
 		}
 	}

@@ -29,106 +29,106 @@ import (
 //	6       random     8 bytes
 //	14      signature  16 bytes, a truncated HMAC-SHA-256
 const (
-	purchasePrefix = "pt_"
-	purchaseSigned = 14
-	purchaseLen    = purchaseSigned + 16
+	purchaseTokenPrefix     = "pt_"
+	purchaseTokenPayloadLen = 14
+	purchaseTokenLen        = purchaseTokenPayloadLen + 16
 )
 
 // PurchaseTokenAsync issues a token for one reservation of a SKU, bound to a buyer if the request names one. It
 // reads the availability as AvailabilityAsync does. If the token could not be used before it expires, the request
 // is rejected with CodeSKUNotFound, CodeSaleNotOpen or CodeInsufficientStock.
-func (r *stock) PurchaseTokenAsync(ctx context.Context, req *api.PurchaseTokenRequest, done func(api.PurchaseToken, error)) {
+func (r *stockOps) PurchaseTokenAsync(ctx context.Context, req *api.PurchaseTokenRequest, done func(api.PurchaseToken, error)) {
 	r.AvailabilityAsync(ctx, req.SKU, false, func(a api.Availability, err error) {
 		issued := r.now()
-		ends := api.TimeOf(issued.Add(r.hash.purchases.life))
+		expiresAt := api.TimeOf(issued.Add(r.hasher.tokenSigner.ttl))
 		if err == nil {
-			err = hopeless(&a, ends)
+			err = checkCanSellBefore(&a, expiresAt)
 		}
 		if err != nil {
 			done(api.PurchaseToken{}, err)
 			return
 		}
-		token := r.hash.purchases.issue(issued, allocator.SKU(req.SKU), req.BuyerID)
-		done(api.PurchaseToken{Token: token, ExpiresAt: ends}, nil)
+		token := r.hasher.tokenSigner.issue(issued, allocator.SKU(req.SKU), req.BuyerID)
+		done(api.PurchaseToken{Token: token, ExpiresAt: expiresAt}, nil)
 	})
 }
 
 // checkCanSellBefore returns a *Rejection if the SKU cannot be reserved before the given time, because its sale is
 // closed or it is sold out with no reserved units that could come back.
-func hopeless(a *api.Availability, until api.Time) error {
-	refusal := Refusal{SKU: allocator.SKU(a.SKU)}
+func checkCanSellBefore(a *api.Availability, until api.Time) error {
+	rejection := Refusal{SKU: allocator.SKU(a.SKU)}
 	switch {
 	case a.Status == api.SaleEnded || a.OpensAt >= until:
-		refusal.Code = allocator.CodeSaleNotOpen
+		rejection.Code = allocator.CodeSaleNotOpen
 	case a.SoldOut && !a.MayReturn:
-		refusal.Code, refusal.Requested = allocator.CodeInsufficientStock, 1
+		rejection.Code, rejection.Requested = allocator.CodeInsufficientStock, 1
 	default:
 		return nil
 	}
-	return &refusal
+	return &rejection
 }
 
 // purchaseTokenTTL returns how long a purchase token is valid. A shard purges a reservation no sooner than one
 // retention period after the token was issued. The last third of that period is a margin for clock skew, so that a
 // token never outlives the record of its use.
-func purchaseLife(retention time.Duration) time.Duration { return retention / 3 * 2 }
+func purchaseTokenTTL(retention time.Duration) time.Duration { return retention / 3 * 2 }
 
 // applyPurchaseToken verifies a reservation's key if it looks like a purchase token, and sets the command's token
 // fields. An expired token counts as an ordinary key, because the shard may still have a result that the client
 // missed.
-func (r *core) redeem(cmd *allocator.Reserve, key string) error {
-	if !strings.HasPrefix(key, purchasePrefix) {
+func (r *core) applyPurchaseToken(cmd *allocator.Reserve, key string) error {
+	if !strings.HasPrefix(key, purchaseTokenPrefix) {
 		return nil
 	}
-	issued, ok := r.hash.purchases.verify(key, cmd.Lines[0].SKU, cmd.BuyerID)
+	issued, ok := r.hasher.tokenSigner.verify(key, cmd.Lines[0].SKU, cmd.BuyerID)
 	if !ok || len(cmd.Lines) > 1 {
 		return &Refusal{Code: allocator.CodeTokenRequired, SKU: cmd.Lines[0].SKU}
 	}
 	cmd.KeyTime = allocator.Millis(issued.UnixMilli())
-	cmd.Token = r.now().Before(issued.Add(r.hash.purchases.life))
+	cmd.Token = r.now().Before(issued.Add(r.hasher.tokenSigner.ttl))
 	return nil
 }
 
 // purchaseTokenSigner issues and verifies purchase tokens. It is safe for concurrent use.
-type purchases struct {
+type purchaseTokenSigner struct {
 	macs sync.Pool     // It holds hash.Hash values with the signing key.
-	life time.Duration // How long a token is valid.
+	ttl  time.Duration // How long a token is valid.
 }
 
-func newPurchases(secret [16]byte) *purchases {
+func newPurchaseTokenSigner(secret [16]byte) *purchaseTokenSigner {
 	key, err := hkdf.Key(sha256.New, secret[:], nil, "stockade purchase tokens", sha256.Size)
 	if err != nil {
 		panic(err) // hkdf.Key fails only if the requested key is too long.
 	}
-	return &purchases{macs: sync.Pool{New: func() any { return hmac.New(sha256.New, key) }}}
+	return &purchaseTokenSigner{macs: sync.Pool{New: func() any { return hmac.New(sha256.New, key) }}}
 }
 
-func (p *purchases) issue(at time.Time, sku allocator.SKU, buyerID string) string {
-	var b [purchaseLen]byte
+func (p *purchaseTokenSigner) issue(at time.Time, sku allocator.SKU, buyerID string) string {
+	var b [purchaseTokenLen]byte
 	binary.BigEndian.PutUint64(b[:8], uint64(at.UnixMilli())<<16)
-	_, _ = rand.Read(b[6:purchaseSigned]) // crypto/rand never fails.
+	_, _ = rand.Read(b[6:purchaseTokenPayloadLen]) // crypto/rand never fails.
 	p.sign(&b, sku, buyerID)
-	return purchasePrefix + base64.RawURLEncoding.EncodeToString(b[:])
+	return purchaseTokenPrefix + base64.RawURLEncoding.EncodeToString(b[:])
 }
 
 // sign computes the signature of a token and writes it into b.
-func (p *purchases) sign(b *[purchaseLen]byte, sku allocator.SKU, buyerID string) {
-	var room [hashRoom]byte
+func (p *purchaseTokenSigner) sign(b *[purchaseTokenLen]byte, sku allocator.SKU, buyerID string) {
+	var buf [hashBufferSize]byte
 	mac := p.macs.Get().(hash.Hash)
 	defer p.macs.Put(mac)
 	mac.Reset()
-	mac.Write(appendText(appendText(append(room[:0], b[:purchaseSigned]...), string(sku)), buyerID))
-	copy(b[purchaseSigned:], mac.Sum(room[:0]))
+	mac.Write(appendText(appendText(append(buf[:0], b[:purchaseTokenPayloadLen]...), string(sku)), buyerID))
+	copy(b[purchaseTokenPayloadLen:], mac.Sum(buf[:0]))
 }
 
 // verify returns the time at which a token was issued. It returns false if the token is forged, or is for another
 // SKU or buyer.
-func (p *purchases) verify(token string, sku allocator.SKU, buyerID string) (issued time.Time, ok bool) {
-	given, err := base64.RawURLEncoding.Strict().DecodeString(token[len(purchasePrefix):])
-	if err != nil || len(given) != purchaseLen {
+func (p *purchaseTokenSigner) verify(token string, sku allocator.SKU, buyerID string) (issued time.Time, ok bool) {
+	given, err := base64.RawURLEncoding.Strict().DecodeString(token[len(purchaseTokenPrefix):])
+	if err != nil || len(given) != purchaseTokenLen {
 		return issued, false
 	}
-	want := [purchaseLen]byte(given)
+	want := [purchaseTokenLen]byte(given)
 	p.sign(&want, sku, buyerID)
 	issued = time.UnixMilli(int64(binary.BigEndian.Uint64(given[:8]) >> 16))
 	return issued, hmac.Equal(want[:], given)

@@ -6,19 +6,19 @@ import (
 )
 
 // TestSearchReservations pages through open reservations, and searches by buyer, key and age.
-func TestOpenReservations(t *testing.T) {
+func TestSearchReservations(t *testing.T) {
 	c := newFakeCluster(t, 3)
 	r := c.router(t)
-	put(t, r, "a", 100)
-	put(t, r, "b", 100)
+	mustCreateSKU(t, r, "a", 100)
+	mustCreateSKU(t, r, "b", 100)
 	for i := range 9 {
-		q := one("a", 1, string(rune('a'+i)))
+		q := singleRequest("a", 1, string(rune('a'+i)))
 		if i%3 == 0 {
 			q.BuyerID = "ann"
 		}
-		reserve(t, r, q)
+		mustReserve(t, r, q)
 	}
-	reserve(t, r, one("b", 1, "other"))
+	mustReserve(t, r, singleRequest("b", 1, "other"))
 	seen := make(map[string]bool)
 	pages := 0
 	for ask := (OpenQuery{SKU: "a", Limit: 4}); pages == 0 || ask.Cursor != ""; pages++ {

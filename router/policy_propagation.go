@@ -16,16 +16,16 @@ const (
 	// policyReadTimeout limits one read of the shards' policy versions, so that an unresponsive shard does not hide
 	// the others. All changes that wait at the same time share the read. A separate read for each of a thousand
 	// changes would leave a leader no time for its followers.
-	effectLook = 200 * time.Millisecond
+	policyReadTimeout = 200 * time.Millisecond
 
 	// policyWaitMargin is how long before its deadline a request stops waiting for shards to apply a policy. It
 	// leaves time to respond with the list of pending shards.
-	effectMargin = 500 * time.Millisecond
+	policyWaitMargin = 500 * time.Millisecond
 )
 
 // hasMessagesInTransit reports whether another shard has sent messages that the given shard has not received. It
 // also returns true if a report lacks the counters to tell.
-func awaits(cut allocator.Cut, to *allocator.BucketReport) bool {
+func hasMessagesInTransit(cut allocator.Cut, to *allocator.BucketReport) bool {
 	return slices.ContainsFunc(cut, func(from allocator.BucketReport) bool {
 		sent, received := from.Vector.Sent, to.Vector.Received
 		if from.Shard == to.Shard {
@@ -38,22 +38,22 @@ func awaits(cut allocator.Cut, to *allocator.BucketReport) bool {
 // awaitPolicyVersion waits until all shards use the given version of a SKU's policy, or until ctx is about to end.
 // The result lists the shards that are still pending. The anchor shard has stored the change, and delivers it as
 // soon as those shards are reachable.
-func (r *skus) takeEffect(ctx context.Context, sku allocator.SKU, version uint64) (e api.Effect) {
+func (r *skuOps) awaitPolicyVersion(ctx context.Context, sku allocator.SKU, version uint64) (e api.Effect) {
 	now := time.Now()
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = now.Add(shardrpc.DefaultTimeout)
 	}
-	whole := ctx
-	ctx, cancel := context.WithDeadline(ctx, before(deadline, now, effectMargin))
+	requestCtx := ctx
+	ctx, cancel := context.WithDeadline(ctx, deadlineWithMargin(deadline, now, policyWaitMargin))
 	defer cancel()
-	for pause := minCutPause; ; pause = min(2*pause, maxCutPause) {
-		all, ok := r.versions.read(ctx, sku)
+	for pause := minCutBackoff; ; pause = min(2*pause, maxCutBackoff) {
+		cut, ok := r.policyReads.read(ctx, sku)
 		if !ok && e.PendingShards == nil { // The time ran out before the first shared read completed.
-			all, ok = r.lookAlone(whole, sku, before(deadline, time.Now(), effectMargin)), true
+			cut, ok = r.readCutUntil(requestCtx, sku, deadlineWithMargin(deadline, time.Now(), policyWaitMargin)), true
 		}
 		if ok {
-			e.PendingShards = behind(&all, version)
+			e.PendingShards = shardsBehindVersion(&cut, version)
 		}
 		if len(e.PendingShards) == 0 {
 			return api.Effect{EffectiveAt: api.TimeOf(r.now())}
@@ -74,10 +74,10 @@ func (r *skus) takeEffect(ctx context.Context, sku allocator.SKU, version uint64
 //   - Version 1 is not sent, but it has no older version.
 //   - A shard that a split activated was not sent the versions from before the split, and has no messages in
 //     transit.
-func behind(g *shardrpc.Gathered, version uint64) (behind []int) {
+func shardsBehindVersion(g *shardrpc.Gathered, version uint64) (behind []int) {
 	for i := range g.Cut {
 		b := &g.Cut[i]
-		if b.Known && (b.Policy.Version < version || b.Counting) || !b.Known && version > 1 && awaits(g.Cut, b) {
+		if b.Known && (b.Policy.Version < version || b.Counting) || !b.Known && version > 1 && hasMessagesInTransit(g.Cut, b) {
 			behind = append(behind, int(b.Shard))
 		}
 	}
@@ -89,15 +89,15 @@ func behind(g *shardrpc.Gathered, version uint64) (behind []int) {
 }
 
 // readCutUntil reads one SKU from all active shards without batching, and gives up at the given time.
-func (r *core) lookAlone(ctx context.Context, sku allocator.SKU, until time.Time) shardrpc.Gathered {
+func (r *core) readCutUntil(ctx context.Context, sku allocator.SKU, until time.Time) shardrpc.Gathered {
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
-	return r.dispatch.Buckets(ctx, sku, false)
+	return r.dispatcher.Buckets(ctx, sku, false)
 }
 
 // readPolicyVersions is readCuts with a short timeout. Shards that do not respond in time are listed as missing.
-func (r *core) lookBriefly(ctx context.Context, skus []allocator.SKU) []shardrpc.Gathered {
-	ctx, cancel := context.WithTimeout(ctx, effectLook)
+func (r *core) readPolicyVersions(ctx context.Context, skus []allocator.SKU) []shardrpc.Gathered {
+	ctx, cancel := context.WithTimeout(ctx, policyReadTimeout)
 	defer cancel()
-	return r.look(ctx, skus)
+	return r.readCuts(ctx, skus)
 }

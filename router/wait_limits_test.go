@@ -16,8 +16,8 @@ import (
 )
 
 // waitingRequest returns a request for one unit of the SKU "a" that may wait for the given time.
-func waits(wait time.Duration, key string) api.ReserveBatchItem {
-	req := one("a", 1, key)
+func waitingRequest(wait time.Duration, key string) api.ReserveBatchItem {
+	req := singleRequest("a", 1, key)
 	req.WaitMS = wait.Milliseconds()
 	return req
 }
@@ -42,7 +42,7 @@ func TestWaitAndDeadline(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
 				c := newFakeCluster(t, 1)
 				r := c.router(t)
-				put(t, r, "a", 10)
+				mustCreateSKU(t, r, "a", 10)
 				synctest.Wait()
 				began := time.Now()
 				var got *shardrpc.Proposal
@@ -60,10 +60,10 @@ func TestWaitAndDeadline(t *testing.T) {
 				if batch {
 					// Items of a batch have separate waits.
 					var out []Outcome
-					out, err = r.ReserveBatch(ctx, []api.ReserveBatchItem{waits(MaxWait, "other"), waits(row.wait, "k")})
+					out, err = r.ReserveBatch(ctx, []api.ReserveBatchItem{waitingRequest(MaxWait, "other"), waitingRequest(row.wait, "k")})
 					err = errors.Join(err, out[1].Err)
 				} else {
-					_, err = r.Reserve(ctx, waits(row.wait, "k"))
+					_, err = r.Reserve(ctx, waitingRequest(row.wait, "k"))
 				}
 				if err != nil {
 					t.Fatal(err)
@@ -85,12 +85,12 @@ func TestWaitAndDeadline(t *testing.T) {
 }
 
 // TestRetryMayChangeWait checks that a retry with the same key may have a different wait.
-func TestWaitIsNoPartOfTheRequest(t *testing.T) {
+func TestRetryMayChangeWait(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
-	put(t, r, "a", 5)
-	first := reserve(t, r, waits(MaxWait, "k"))
-	again := reserve(t, r, waits(0, "k"))
+	mustCreateSKU(t, r, "a", 5)
+	first := mustReserve(t, r, waitingRequest(MaxWait, "k"))
+	again := mustReserve(t, r, waitingRequest(0, "k"))
 	if !again.Replayed || again.Reservation.ID != first.Reservation.ID {
 		t.Errorf("the request returned %+v and its retry %+v, want a replay", first, again)
 	}
@@ -98,7 +98,7 @@ func TestWaitIsNoPartOfTheRequest(t *testing.T) {
 
 // startWaitingRequests starts one request per key, which waits until the cluster releases it. It returns once all
 // requests have reached their shards. The channel receives each request's error.
-func inLine(ctx context.Context, t *testing.T, c *fakeCluster, r *Router, keys ...string) chan error {
+func startWaitingRequests(ctx context.Context, t *testing.T, c *fakeCluster, r *Router, keys ...string) chan error {
 	t.Helper()
 	c.Misbehave(func(p *shardrpc.Proposal) fakeshards.Fault {
 		if p.WaitUntil.IsZero() {
@@ -109,39 +109,39 @@ func inLine(ctx context.Context, t *testing.T, c *fakeCluster, r *Router, keys .
 	ended := make(chan error, len(keys))
 	for _, key := range keys {
 		go func() {
-			_, err := r.Reserve(ctx, waits(MaxWait, key))
+			_, err := r.Reserve(ctx, waitingRequest(MaxWait, key))
 			ended <- err
 		}()
 	}
-	settle()
+	waitForDispatch()
 	return ended
 }
 
 // waitForDispatch lets all requests reach their shards, in virtual time. synctest.Wait is not enough, because the
 // first node may not be the leader, and the dispatcher may pause before it tries the next.
-func settle() {
+func waitForDispatch() {
 	time.Sleep(time.Second)
 	synctest.Wait()
 }
 
 // TestWaitingRequestsHaveSeparateLimit checks that waiting requests above their own limit are rejected immediately,
 // while other requests are served.
-func TestWhoWaitsTakesNobodysPlace(t *testing.T) {
+func TestWaitingRequestsHaveSeparateLimit(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 2)
-		r := c.router(t, func(r *Router) { r.limit, r.core.waiting.limit = 1, 3 })
-		put(t, r, "a", 10)
-		ended := inLine(t.Context(), t, c, r, "1", "2", "3")
+		r := c.router(t, func(r *Router) { r.inFlightLimit, r.core.waiting.limit = 1, 3 })
+		mustCreateSKU(t, r, "a", 10)
+		ended := startWaitingRequests(t.Context(), t, c, r, "1", "2", "3")
 		var u *Unavailable
-		if _, err := r.Reserve(t.Context(), waits(time.Second, "4")); !errors.As(err, &u) || !u.Waiting || !u.Local {
+		if _, err := r.Reserve(t.Context(), waitingRequest(time.Second, "4")); !errors.As(err, &u) || !u.Waiting || !u.Local {
 			t.Errorf("a waiting request above the limit returned %v, want a local *Unavailable with Waiting", err)
 		}
-		_, err := r.ReserveBatch(t.Context(), []api.ReserveBatchItem{waits(time.Second, "5"), one("a", 1, "6")})
+		_, err := r.ReserveBatch(t.Context(), []api.ReserveBatchItem{waitingRequest(time.Second, "5"), singleRequest("a", 1, "6")})
 		u = nil
 		if !errors.As(err, &u) || !u.Waiting {
 			t.Errorf("a batch with a waiting request above the limit returned %v, want an *Unavailable with Waiting", err)
 		}
-		reserve(t, r, one("a", 1, "7"))
+		mustReserve(t, r, singleRequest("a", 1, "7"))
 		if got := metricValue(r.metrics.waiting); got != 3 {
 			t.Errorf("the metric reports %v waiting requests, want 3", got)
 		}
@@ -152,51 +152,51 @@ func TestWhoWaitsTakesNobodysPlace(t *testing.T) {
 			}
 		}
 		c.Misbehave(nil)
-		reserve(t, r, waits(time.Second, "8"))
-		if living, open := r.waiting.living.Load(), r.waiting.open.Load(); living != 0 || open != 0 || metricValue(r.metrics.waiting) != 0 {
-			t.Errorf("%d requests and %d proposals are still waiting, want 0 in both counters and in the metric", living, open)
+		mustReserve(t, r, waitingRequest(time.Second, "8"))
+		if requests, open := r.waiting.requests.Load(), r.waiting.proposals.Load(); requests != 0 || open != 0 || metricValue(r.metrics.waiting) != 0 {
+			t.Errorf("%d requests and %d proposals are still waiting, want 0 in both counters and in the metric", requests, open)
 		}
 	})
 }
 
 // TestWaitingClientDisconnects checks that a disconnect frees the request's permit immediately. A reservation that
 // the request gets later is canceled if it has no key, and kept otherwise.
-func TestClientThatLeavesTheLine(t *testing.T) {
+func TestWaitingClientDisconnects(t *testing.T) {
 	for _, key := range []string{"", "key"} {
 		for _, batch := range []bool{false, true} {
 			t.Run(fmt.Sprintf("key %q, batch %v", key, batch), func(t *testing.T) {
-				simtime.Test(t, func(t *testing.T) { clientLeaves(t, key, batch) })
+				simtime.Test(t, func(t *testing.T) { testWaitingClientDisconnects(t, key, batch) })
 			})
 		}
 	}
 }
 
-func clientLeaves(t *testing.T, key string, batch bool) {
+func testWaitingClientDisconnects(t *testing.T, key string, batch bool) {
 	c := newFakeCluster(t, 1)
 	r := c.router(t, func(r *Router) { r.core.waiting.limit = 1 })
-	put(t, r, "a", 10)
+	mustCreateSKU(t, r, "a", 10)
 	ctx, leave := context.WithCancel(t.Context())
 	var ended chan error
 	if batch {
-		inLine(ctx, t, c, r) // Without keys, this only installs the fault.
+		startWaitingRequests(ctx, t, c, r) // Without keys, this only installs the fault.
 		ended = make(chan error, 1)
 		go func() {
-			out, err := r.ReserveBatch(ctx, []api.ReserveBatchItem{waits(MaxWait, key)})
+			out, err := r.ReserveBatch(ctx, []api.ReserveBatchItem{waitingRequest(MaxWait, key)})
 			ended <- errors.Join(err, out[0].Err)
 		}()
-		settle()
+		waitForDispatch()
 	} else {
-		ended = inLine(ctx, t, c, r, key)
+		ended = startWaitingRequests(ctx, t, c, r, key)
 	}
 	leave()
 	var unknown *UnknownOutcome
 	if err := <-ended; !errors.As(err, &unknown) {
 		t.Errorf("the abandoned request returned %v, want an *UnknownOutcome", err)
 	}
-	if living, open := r.waiting.living.Load(), r.waiting.open.Load(); living != 0 || open != 1 {
-		t.Errorf("%d requests and %d proposals are waiting, want 0 and 1", living, open)
+	if requests, open := r.waiting.requests.Load(), r.waiting.proposals.Load(); requests != 0 || open != 1 {
+		t.Errorf("%d requests and %d proposals are waiting, want 0 and 1", requests, open)
 	}
-	next := inLine(t.Context(), t, c, r, "next") // The permit is free again.
+	next := startWaitingRequests(t.Context(), t, c, r, "next") // The permit is free again.
 	c.Release()
 	if err := <-next; err != nil {
 		t.Errorf("the next waiting request returned %v, want nil", err)
@@ -209,26 +209,26 @@ func clientLeaves(t *testing.T, key string, batch bool) {
 	if got := c.Reserved("a"); got != want {
 		t.Errorf("%d units are reserved, want %d", got, want)
 	}
-	if got := metricValue(r.metrics.abandoned); (got == 1) != (key == "") {
+	if got := metricValue(r.metrics.abandonedReservations); (got == 1) != (key == "") {
 		t.Errorf("%v abandoned reservations were canceled, want 1 only if the request has no key", got)
 	}
-	if open := r.waiting.open.Load(); open != 0 {
+	if open := r.waiting.proposals.Load(); open != 0 {
 		t.Errorf("%d proposals are still waiting, want 0", open)
 	}
 }
 
 // TestAbandonedProposalsAreLimited checks that clients that keep disconnecting leave only a limited number of
 // proposals in the wait queues.
-func TestClientsThatComeAndGoDoNotFillTheLines(t *testing.T) {
+func TestAbandonedProposalsAreLimited(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		const limit = 4
 		c := newFakeCluster(t, 1)
 		r := c.router(t, func(r *Router) { r.core.waiting.limit = limit })
-		put(t, r, "a", 100)
+		mustCreateSKU(t, r, "a", 100)
 		admitted := 0
 		for i := range 5 * limit {
 			ctx, leave := context.WithCancel(t.Context())
-			ended := inLine(ctx, t, c, r, fmt.Sprint(i))
+			ended := startWaitingRequests(ctx, t, c, r, fmt.Sprint(i))
 			leave()
 			var u *Unavailable
 			if err := <-ended; !errors.As(err, &u) {
@@ -244,19 +244,19 @@ func TestClientsThatComeAndGoDoNotFillTheLines(t *testing.T) {
 
 // TestAbandonedBatchKeepsResults checks that completed items keep their results when the client disconnects, and
 // that the others get an unknown outcome.
-func TestBatchKnowsWhatCameBeforeTheClientLeft(t *testing.T) {
+func TestAbandonedBatchKeepsResults(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 2)
 		r := c.router(t)
-		put(t, r, "a", 10)
-		inLine(t.Context(), t, c, r)
+		mustCreateSKU(t, r, "a", 10)
+		startWaitingRequests(t.Context(), t, c, r)
 		ctx, leave := context.WithCancel(t.Context())
 		got := make(chan []Outcome, 1)
 		go func() {
-			out, _ := r.ReserveBatch(ctx, []api.ReserveBatchItem{one("a", 1, "now"), waits(MaxWait, "later")})
+			out, _ := r.ReserveBatch(ctx, []api.ReserveBatchItem{singleRequest("a", 1, "now"), waitingRequest(MaxWait, "later")})
 			got <- out
 		}()
-		settle()
+		waitForDispatch()
 		leave()
 		out := <-got
 		var unknown *UnknownOutcome
@@ -269,16 +269,16 @@ func TestBatchKnowsWhatCameBeforeTheClientLeft(t *testing.T) {
 
 // TestAbandonedBatchIsNotRetried checks that no attempt follows a disconnect, because another router may have
 // reported to the client that nothing was applied.
-func TestBatchIsNotTriedOnForWhoHasLeft(t *testing.T) {
+func TestAbandonedBatchIsNotRetried(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 1)
 		r := c.router(t)
-		put(t, r, "a", 10)
+		mustCreateSKU(t, r, "a", 10)
 		c.Misbehave(fakeshards.Always(fakeshards.LostRequest))
 		ctx, leave := context.WithCancel(t.Context())
 		got := make(chan []Outcome, 1)
 		go func() {
-			out, _ := r.ReserveBatch(ctx, []api.ReserveBatchItem{one("a", 1, "k")})
+			out, _ := r.ReserveBatch(ctx, []api.ReserveBatchItem{singleRequest("a", 1, "k")})
 			got <- out
 		}()
 		<-time.After(300 * time.Millisecond)

@@ -12,7 +12,7 @@ import (
 
 // TestSplitAndPartialLines checks what a line gets from three locations, depending on their stock and backorder
 // limits.
-func TestLinesInParts(t *testing.T) {
+func TestSplitAndPartialLines(t *testing.T) {
 	for _, tc := range []struct {
 		stock, ahead [3]int64
 		wants, least int64
@@ -30,17 +30,17 @@ func TestLinesInParts(t *testing.T) {
 		{stock: [3]int64{1, 0, 1}, ahead: [3]int64{9, 0, 0}, wants: 4, split: true, want: "[{a 3} {c 1}] [{a 2}]"},
 	} {
 		for _, shards := range []int{1, 4} {
-			r := newFakeCluster(t, shards).newest(t)
+			r := newFakeCluster(t, shards).routerWithNewestFormat(t)
 			for i, sku := range []string{"a", "b", "c"} {
-				put(t, r, sku, tc.stock[i], func(p *api.PatchSKURequest) { p.BackorderLimit = tc.ahead[i] })
+				mustCreateSKU(t, r, sku, tc.stock[i], func(p *api.PatchSKURequest) { p.BackorderLimit = tc.ahead[i] })
 			}
 			l := anyOf(tc.wants, "a", "b", "c")
 			l.Split, l.AtLeast = tc.split, tc.least
 			for range 2 { // A retry must get the same result.
-				res, err := r.Reserve(t.Context(), cart("k", l))
+				res, err := r.Reserve(t.Context(), cartRequest("k", l))
 				got := fmt.Sprint(res.Reservation.Lines, res.Reservation.Backordered)
-				if no, refused := errors.AsType[*Refusal](err); refused && no.Code == allocator.CodeInsufficientStock {
-					got = fmt.Sprint(no.Shortages)
+				if rejection, rejected := errors.AsType[*Refusal](err); rejected && rejection.Code == allocator.CodeInsufficientStock {
+					got = fmt.Sprint(rejection.Shortages)
 				}
 				if got != tc.want {
 					t.Errorf("with %d shards and %+v, got %s (error %v), want %s", shards, tc, got, err, tc.want)
@@ -62,14 +62,14 @@ func TestLinesThatShareUnits(t *testing.T) {
 		"[{box 3} {h 2} {m 1}] ":            {some(api.Line{SKU: "set-h", Quantity: 5}), some(api.Line{SKU: "set-m", Quantity: 5})},
 		"rejected: quantity-limit-exceeded": {anyOf(1, "h", "rare"), {SKU: "rare", Quantity: 2}},
 	} {
-		r := newFakeCluster(t, 2).newest(t)
-		put(t, r, "box", 3)
-		put(t, r, "rare", 9, func(p *api.PatchSKURequest) { p.MaxPerReservation = 1 })
+		r := newFakeCluster(t, 2).routerWithNewestFormat(t)
+		mustCreateSKU(t, r, "box", 3)
+		mustCreateSKU(t, r, "rare", 9, func(p *api.PatchSKURequest) { p.MaxPerReservation = 1 })
 		for _, at := range []string{"h", "m"} {
-			put(t, r, at, 2)
+			mustCreateSKU(t, r, at, 2)
 			putBundle(t, r, "set-"+at, api.Component{SKU: at, Quantity: 1}, api.Component{SKU: "box", Quantity: 1})
 		}
-		res, err := r.Reserve(t.Context(), cart("k", lines...))
+		res, err := r.Reserve(t.Context(), cartRequest("k", lines...))
 		if want = strings.TrimSpace(want); fmt.Sprint(res.Reservation.Lines) != want && fmt.Sprint(err) != want {
 			t.Errorf("Reserve returned %v, %v, want %s", res.Reservation.Lines, err, want)
 		}
@@ -78,13 +78,13 @@ func TestLinesThatShareUnits(t *testing.T) {
 
 // TestSplitChangeKeepsPausedUnits checks that a change keeps the units that it holds of a location that is now
 // paused.
-func TestSplitChangeKeepsWhatIsPaused(t *testing.T) {
-	r := newFakeCluster(t, 1).newest(t)
-	put(t, r, "h", 3)
-	put(t, r, "m", 3)
+func TestSplitChangeKeepsPausedUnits(t *testing.T) {
+	r := newFakeCluster(t, 1).routerWithNewestFormat(t)
+	mustCreateSKU(t, r, "h", 3)
+	mustCreateSKU(t, r, "m", 3)
 	l := anyOf(5, "h", "m")
 	l.Split, l.AtLeast = true, 1
-	id := reserve(t, r, cart("k", l)).Reservation.ID
+	id := mustReserve(t, r, cartRequest("k", l)).Reservation.ID
 	if _, err := r.SetPaused(t.Context(), "h", true); err != nil {
 		t.Fatal(err)
 	}
@@ -95,18 +95,18 @@ func TestSplitChangeKeepsWhatIsPaused(t *testing.T) {
 }
 
 // TestAtLeastWithBundle checks that the scarcest component determines how many bundles a line with at_least gets.
-func TestAsManyBundlesAsThereAre(t *testing.T) {
-	r := newFakeCluster(t, 2).newest(t)
-	put(t, r, "lamp", 4)
-	put(t, r, "bulb", 5)
+func TestAtLeastWithBundle(t *testing.T) {
+	r := newFakeCluster(t, 2).routerWithNewestFormat(t)
+	mustCreateSKU(t, r, "lamp", 4)
+	mustCreateSKU(t, r, "bulb", 5)
 	putBundle(t, r, "set", api.Component{SKU: "lamp", Quantity: 1}, api.Component{SKU: "bulb", Quantity: 2})
-	req := one("set", 5, "k")
+	req := singleRequest("set", 5, "k")
 	req.AtLeast = 1
-	if got := fmt.Sprint(reserve(t, r, req).Reservation.Lines); got != "[{bulb 4} {lamp 2}]" {
+	if got := fmt.Sprint(mustReserve(t, r, req).Reservation.Lines); got != "[{bulb 4} {lamp 2}]" {
 		t.Errorf("the reservation has %s, want 4 of bulb and 2 of lamp", got)
 	}
 	req.AtLeast = 3
-	if _, err := r.Reserve(t.Context(), req); !refusedWith(err, allocator.CodeKeyReused) {
+	if _, err := r.Reserve(t.Context(), req); !isRejectedWith(err, allocator.CodeKeyReused) {
 		t.Errorf("the same key with another at_least returned %v, want CodeKeyReused", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // routerWithNewestFormat returns a router for a cluster that uses the newest format.
-func (c *fakeCluster) newest(t *testing.T) *Router {
+func (c *fakeCluster) routerWithNewestFormat(t *testing.T) *Router {
 	return c.router(t, func(r *Router) { r.members.(*fakeMembers).cluster.Format = format.Newest })
 }
 
@@ -23,11 +23,11 @@ func anyOf(units int64, skus ...string) api.Line { return api.Line{AnyOf: &skus,
 // TestAnyOf reserves from locations that are empty, paused, unknown or stocked, on several shards.
 func TestAnyOf(t *testing.T) {
 	c := newFakeCluster(t, 4)
-	r := c.newest(t)
-	put(t, r, "lamp:hamburg", 1)
-	put(t, r, "lamp:munich", 9, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 4 })
-	put(t, r, "lamp:paused", 9)
-	put(t, r, "bulb", 3)
+	r := c.routerWithNewestFormat(t)
+	mustCreateSKU(t, r, "lamp:hamburg", 1)
+	mustCreateSKU(t, r, "lamp:munich", 9, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 4 })
+	mustCreateSKU(t, r, "lamp:paused", 9)
+	mustCreateSKU(t, r, "bulb", 3)
 	if _, err := r.SetPaused(t.Context(), "lamp:paused", true); err != nil {
 		t.Fatal(err)
 	}
@@ -48,12 +48,12 @@ func TestAnyOf(t *testing.T) {
 		{"5", []api.Line{lamp(2)}, "buyer-limit-exceeded lamp:munich []"},
 		{"6", []api.Line{lamp(10)}, "insufficient-stock lamp:hamburg [lamp:nowhere lamp:paused lamp:hamburg lamp:munich]"},
 	} {
-		got, err := r.Reserve(t.Context(), by("ann", cart(step.key, step.lines...)))
+		got, err := r.Reserve(t.Context(), withBuyer("ann", cartRequest(step.key, step.lines...)))
 		text := fmt.Sprint(got.Reservation.Lines)
-		if no, ok := errors.AsType[*Refusal](err); ok {
-			text = fmt.Sprint(no.Code, " ", no.SKU, " ", no.AnyOf)
-			if no.Code == allocator.CodeKeyReused {
-				text = no.Code.String()
+		if rejection, ok := errors.AsType[*Refusal](err); ok {
+			text = fmt.Sprint(rejection.Code, " ", rejection.SKU, " ", rejection.AnyOf)
+			if rejection.Code == allocator.CodeKeyReused {
+				text = rejection.Code.String()
 			}
 		} else if got.Replayed {
 			text = "again " + text
@@ -69,12 +69,12 @@ func TestAnyOf(t *testing.T) {
 func TestAnyOfTakesStockFirst(t *testing.T) {
 	c := newFakeCluster(t, 1)
 	r := c.router(t, func(r *Router) { r.members.(*fakeMembers).cluster.Format = format.Facts })
-	put(t, r, "empty", 0)
-	put(t, r, "ahead", 0, func(p *api.PatchSKURequest) { p.BackorderLimit = 1 })
-	put(t, r, "there", 1)
-	put(t, r, "screw", 0, func(p *api.PatchSKURequest) { p.BackorderLimit = 9 })
+	mustCreateSKU(t, r, "empty", 0)
+	mustCreateSKU(t, r, "ahead", 0, func(p *api.PatchSKURequest) { p.BackorderLimit = 1 })
+	mustCreateSKU(t, r, "there", 1)
+	mustCreateSKU(t, r, "screw", 0, func(p *api.PatchSKURequest) { p.BackorderLimit = 9 })
 	for i, want := range []string{"[{screw 1} {there 1}]", "[{ahead 1} {screw 1}]", "rejected: insufficient-stock"} {
-		res, err := r.Reserve(t.Context(), cart(fmt.Sprint(i), anyOf(1, "empty", "ahead", "there"), api.Line{SKU: "screw", Quantity: 1}))
+		res, err := r.Reserve(t.Context(), cartRequest(fmt.Sprint(i), anyOf(1, "empty", "ahead", "there"), api.Line{SKU: "screw", Quantity: 1}))
 		got := fmt.Sprint(res.Reservation.Lines)
 		if err != nil {
 			got = err.Error()
@@ -87,12 +87,12 @@ func TestAnyOfTakesStockFirst(t *testing.T) {
 
 // TestAnyOfWaitsOnAllCandidates checks that a request waits for every location that is merely out of stock, and is
 // rejected once all of them have rejected it.
-func TestAnyOfWaitsEverywhere(t *testing.T) {
+func TestAnyOfWaitsOnAllCandidates(t *testing.T) {
 	for _, delivered := range []string{"b", ""} {
 		c := newFakeCluster(t, 1)
-		r := c.newest(t)
-		put(t, r, "a", 0)
-		put(t, r, "b", 0)
+		r := c.routerWithNewestFormat(t)
+		mustCreateSKU(t, r, "a", 0)
+		mustCreateSKU(t, r, "b", 0)
 		waiting := make(chan struct{}, 2)
 		c.Misbehave(func(p *shardrpc.Proposal) fakeshards.Fault {
 			if p.WaitUntil.IsZero() {
@@ -101,7 +101,7 @@ func TestAnyOfWaitsEverywhere(t *testing.T) {
 			waiting <- struct{}{}
 			return fakeshards.Hold
 		})
-		req, answer := cart("k", anyOf(1, "a", "nowhere", "b")), make(chan Outcome, 1)
+		req, answer := cartRequest("k", anyOf(1, "a", "nowhere", "b")), make(chan Outcome, 1)
 		req.WaitMS = 20_000
 		r.ReserveAsync(t.Context(), &req, func(res allocator.Result, err error) { answer <- Outcome{res, err} })
 		<-waiting
@@ -113,7 +113,7 @@ func TestAnyOfWaitsEverywhere(t *testing.T) {
 		}
 		c.Release()
 		got := <-answer
-		if delivered != "" && (got.Err != nil || c.Reserved("b") != 1) || delivered == "" && !refusedWith(got.Err, allocator.CodeInsufficientStock) {
+		if delivered != "" && (got.Err != nil || c.Reserved("b") != 1) || delivered == "" && !isRejectedWith(got.Err, allocator.CodeInsufficientStock) {
 			t.Errorf("with a restock of %q, got %+v, want a unit of that SKU, or CodeInsufficientStock without a restock", delivered, got)
 		}
 	}
@@ -123,10 +123,10 @@ func TestAnyOfWaitsEverywhere(t *testing.T) {
 // or a rejection.
 func TestAnyOfChange(t *testing.T) {
 	c := newFakeCluster(t, 1)
-	r := c.newest(t)
-	put(t, r, "a", 1)
-	put(t, r, "b", 5)
-	id := reserve(t, r, one("b", 1, "k")).Reservation.ID
+	r := c.routerWithNewestFormat(t)
+	mustCreateSKU(t, r, "a", 1)
+	mustCreateSKU(t, r, "b", 5)
+	id := mustReserve(t, r, singleRequest("b", 1, "k")).Reservation.ID
 	change := func(key string, units int64) string {
 		got, err := r.act(t.Context(), id, api.Action{Op: api.ActionChange, IdempotencyKey: key, Lines: []api.Line{anyOf(units, "a", "b")}})
 		if err != nil {
@@ -148,35 +148,35 @@ func TestAnyOfChange(t *testing.T) {
 
 // TestAnyOfWithLostResponses retries a request while responses are lost. It must reserve units only once, even if a
 // preferred SKU is restocked in between.
-func TestAnyOfLosesAnswers(t *testing.T) {
+func TestAnyOfWithLostResponses(t *testing.T) {
 	c := newFakeCluster(t, 4)
-	r := c.newest(t)
-	put(t, r, "a", 0)
-	put(t, r, "b", 2)
+	r := c.routerWithNewestFormat(t)
+	mustCreateSKU(t, r, "a", 0)
+	mustCreateSKU(t, r, "b", 2)
 	c.Misbehave(fakeshards.Sequence(fakeshards.LostAnswer, fakeshards.LostAnswer, fakeshards.LostRequest))
-	first := reserve(t, r, cart("k", anyOf(1, "a", "b")))
+	first := mustReserve(t, r, cartRequest("k", anyOf(1, "a", "b")))
 	if _, err := r.Restock(t.Context(), "a", "more", &api.RestockRequest{Quantity: 5}); err != nil {
 		t.Fatal(err)
 	}
-	again := reserve(t, r, cart("k", anyOf(1, "a", "b")))
+	again := mustReserve(t, r, cartRequest("k", anyOf(1, "a", "b")))
 	if !again.Replayed || fmt.Sprint(again.Reservation.Lines) != fmt.Sprint(first.Reservation.Lines) || c.Reserved("b") != 1 || c.Reserved("a") != 0 {
 		t.Errorf("the request returned %+v and its retry %+v, want a replay with one unit of b reserved", first, again)
 	}
 }
 
 // TestAnyOfValidation covers the requests that the router rejects before a shard sees them.
-func TestAnyOfIsRefused(t *testing.T) {
+func TestAnyOfValidation(t *testing.T) {
 	c := newFakeCluster(t, 1)
-	r := c.newest(t)
+	r := c.routerWithNewestFormat(t)
 	for _, lines := range [][]api.Line{{anyOf(1, "a", "a")}, {anyOf(1, "a", "b"), anyOf(1, "b", "c")}} {
-		if _, err := r.Reserve(t.Context(), cart("k", lines...)); !isInvalid(err) {
+		if _, err := r.Reserve(t.Context(), cartRequest("k", lines...)); !isInvalid(err) {
 			t.Errorf("the lines %+v returned %v, want an *Invalid", lines, err)
 		}
 	}
 	if _, err := r.Confirm(t.Context(), allocator.ReservationID{Seq: 1}, anyOf(1, "a", "b")); !isInvalid(err) {
 		t.Errorf("a confirm with any_of returned %v, want an *Invalid", err)
 	}
-	if _, err := c.router(t).Reserve(t.Context(), cart("k", anyOf(1, "a", "b"))); fmt.Sprint(err) != "not applied: shard 0: not-ready" {
+	if _, err := c.router(t).Reserve(t.Context(), cartRequest("k", anyOf(1, "a", "b"))); fmt.Sprint(err) != "not applied: shard 0: not-ready" {
 		t.Errorf("any_of before format 4 returned %v, want a not-ready error", err)
 	}
 }

@@ -10,50 +10,50 @@ import (
 // explainKeyReuse adds to a CodeKeyReused rejection the fields in which the request differs from the first request
 // with the same key, as far as the reservation still shows them. A caller that may not access all SKUs of that
 // reservation gets only the field names, without the reservation.
-func (p *proposal) differs(err error) {
-	refusal, ok := errors.AsType[*Refusal](err)
+func (p *proposal) explainKeyReuse(err error) {
+	rejection, ok := errors.AsType[*Refusal](err)
 	command, _ := allocator.DecodeCommand(p.Command) // This router encoded the command, so it is valid.
 	if wait, ok := command.(*allocator.Wait); ok {
 		command = (*allocator.Reserve)(wait)
 	}
-	asked, reserves := command.(*allocator.Reserve)
-	if !ok || !reserves {
+	requested, isReserve := command.(*allocator.Reserve)
+	if !ok || !isReserve {
 		return
 	}
-	first := refusal.Reservation
-	if slices.ContainsFunc(first.Lines, func(l allocator.Line) bool { return p.may != nil && p.may(string(l.SKU)) != nil }) {
-		refusal.Reservation = allocator.Reservation{}
+	first := rejection.Reservation
+	if slices.ContainsFunc(first.Lines, func(l allocator.Line) bool { return p.checkSKUAccess != nil && p.checkSKUAccess(string(l.SKU)) != nil }) {
+		rejection.Reservation = allocator.Reservation{}
 	}
 	if first.ID == (allocator.ReservationID{}) || first.Receipt() { // The details of the first request were purged.
 		return
 	}
 	if first.Revision != 0 { // The cart has changed since, so the request may have the changed cart.
-		refusal.Differs = []string{"/lines"}
-		if !p.cart {
-			refusal.Differs = []string{"/quantity"}
+		rejection.Differs = []string{"/lines"}
+		if !p.usesLinesField {
+			rejection.Differs = []string{"/quantity"}
 		}
 		return
 	}
 	lines, certain := []string(nil), false
-	if p.choice == nil {
-		lines, certain = differentLines(asked.Lines, &first, p.cart)
+	if p.search == nil {
+		lines, certain = differingLineFields(requested.Lines, &first, p.usesLinesField)
 	}
-	refusal.Differs = lines
-	if asked.Reference != first.Reference {
-		refusal.Differs = append(refusal.Differs, "/reference")
+	rejection.Differs = lines
+	if requested.Reference != first.Reference {
+		rejection.Differs = append(rejection.Differs, "/reference")
 	}
 	// A request without ttl_seconds uses the SKU's default. Its TTL is blamed only if nothing else differs.
-	if asked.TTL != 0 && asked.TTL != first.Expires-first.Created || certain && len(refusal.Differs) == 0 {
-		refusal.Differs = append(refusal.Differs, "/ttl_seconds")
+	if requested.TTL != 0 && requested.TTL != first.Expires-first.Created || certain && len(rejection.Differs) == 0 {
+		rejection.Differs = append(rejection.Differs, "/ttl_seconds")
 	}
 }
 
 // differingLineFields returns the fields in which the requested lines differ from those of the first reservation.
 // certain is false for a confirmed reservation, whose quantities may have changed through returns.
-func differentLines(asked []allocator.Line, first *allocator.Reservation, cart bool) (fields []string, certain bool) {
+func differingLineFields(requested []allocator.Line, first *allocator.Reservation, cart bool) (fields []string, certain bool) {
 	certain = first.Status != allocator.StatusConfirmed
-	sameSKUs := slices.EqualFunc(asked, first.Lines, func(a, b allocator.Line) bool { return a.SKU == b.SKU })
-	sameUnits := slices.EqualFunc(asked, first.Lines, func(a, b allocator.Line) bool { return a.Quantity == b.Quantity })
+	sameSKUs := slices.EqualFunc(requested, first.Lines, func(a, b allocator.Line) bool { return a.SKU == b.SKU })
+	sameUnits := slices.EqualFunc(requested, first.Lines, func(a, b allocator.Line) bool { return a.Quantity == b.Quantity })
 	switch {
 	case sameSKUs && (sameUnits || !certain):
 		return nil, certain

@@ -17,29 +17,29 @@ const (
 	// up to MaxWait, and would soon use up maxInFlight. The value equals the limit of one shard
 	// (waitqueue.MaxPatient), and is more than released units can serve in time. Each request takes a connection
 	// and about 30 KB, or 250 MB in total.
-	maxWaiting = 8192
+	maxWaitingRequests = 8192
 
 	// waitDeadlineMargin is how long before its deadline a request stops waiting for units. It leaves time to query
 	// all shards and respond, so that the request ends with a rejection instead of a timeout.
-	tellMargin = 500 * time.Millisecond
+	waitDeadlineMargin = 500 * time.Millisecond
 )
 
 // waitLimiter limits the requests that wait for units. When a client disconnects, its request stops counting, but
 // its proposal stays in the shard's wait queue until it is served or its wait ends. Proposals are therefore limited
 // separately, to twice the limit, so that clients that keep reconnecting cannot fill the wait queues.
-type waiting struct {
-	limit  int64
-	living atomic.Int64 // The waiting requests whose client is still connected.
-	open   atomic.Int64 // The proposals that may wait, with or without a client.
+type waitLimiter struct {
+	limit     int64
+	requests  atomic.Int64 // The waiting requests whose client is still connected.
+	proposals atomic.Int64 // The proposals that may wait, with or without a client.
 }
 
 // tryAcquire takes permits for n waiting requests. It returns false if that would exceed a limit.
-func (w *waiting) enter(n int64) bool {
+func (w *waitLimiter) tryAcquire(n int64) bool {
 	if n == 0 {
 		return true
 	}
-	if w.living.Add(n) > w.limit || w.open.Load()+n > 2*w.limit {
-		w.living.Add(-n)
+	if w.requests.Add(n) > w.limit || w.proposals.Load()+n > 2*w.limit {
+		w.requests.Add(-n)
 		return false
 	}
 	return true
@@ -48,33 +48,33 @@ func (w *waiting) enter(n int64) bool {
 // proposalDeadlines returns the deadline of a command that is submitted now, and the end of its wait for units.
 // waitUntil is zero if wait is 0. If ctx has no deadline, the deadline is the default timeout after the end of the
 // wait.
-func times(ctx context.Context, now time.Time, wait time.Duration) (deadline, until time.Time) {
+func proposalDeadlines(ctx context.Context, now time.Time, wait time.Duration) (deadline, waitUntil time.Time) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = now.Add(shardrpc.DefaultTimeout + wait)
 	}
 	if wait == 0 {
-		return deadline, until
+		return deadline, waitUntil
 	}
-	until = now.Add(wait)
-	if last := before(deadline, now, tellMargin); until.After(last) {
-		until = last
+	waitUntil = now.Add(wait)
+	if last := deadlineWithMargin(deadline, now, waitDeadlineMargin); waitUntil.After(last) {
+		waitUntil = last
 	}
-	return deadline, until
+	return deadline, waitUntil
 }
 
 // cancelAbandoned cancels a reservation that was created after its client had disconnected. It is only for requests
 // without an idempotency key, whose reservation the client could never find. A client with a key may retry, or may
 // already have received the reservation through another router.
-func (r *core) giveBack(resp shardrpc.Response) {
-	res, err := decided(resp)
+func (r *core) cancelAbandoned(resp shardrpc.Response) {
+	res, err := decodeResponse(resp)
 	if err != nil || res.Reservation.ID == (allocator.ReservationID{}) {
 		return
 	}
-	r.metrics.abandoned.Inc()
+	r.metrics.abandonedReservations.Inc()
 	cancel := allocator.Cancel{ID: res.Reservation.ID}
-	r.dispatch.Propose(&shardrpc.Proposal{
-		Shard: cancel.ID.Shard, Command: encode(&cancel), Deadline: time.Now().Add(shardrpc.DefaultTimeout),
+	r.dispatcher.Propose(&shardrpc.Proposal{
+		Shard: cancel.ID.Shard, Command: encodeCommand(&cancel), Deadline: time.Now().Add(shardrpc.DefaultTimeout),
 		Done: func(shardrpc.Response) {}, // If the cancel fails, the reservation expires.
 	})
 }

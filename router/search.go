@@ -31,70 +31,70 @@ type OpenQuery struct {
 // SearchReservations returns the reservations that match a query, the oldest first, and the cursor of the next
 // page. The cursor is empty after the last page. A query by key reads only the key's home shard, and other queries
 // read all active shards.
-func (r *stock) OpenReservations(ctx context.Context, ask OpenQuery) (found []allocator.Reservation, next string, err error) {
-	after, err := decodePlaces(ask.Cursor, r.shards)
-	if err == nil && (ask.Sold || ask.Ended) {
-		err = r.upgraded()
+func (r *stockOps) OpenReservations(ctx context.Context, query OpenQuery) (found []allocator.Reservation, next string, err error) {
+	after, err := decodeSearchCursor(query.Cursor, r.shardCount)
+	if err == nil && (query.Sold || query.Ended) {
+		err = r.requireFormat4()
 	}
-	if err == nil && ask.Preorders != 0 {
-		err = r.knows(format.Facts)
+	if err == nil && query.Preorders != 0 {
+		err = r.requireFormat(format.Facts)
 	}
 	if err != nil {
 		return nil, "", err
 	}
-	ctx, end, err := r.during(ctx, anyOther)
+	ctx, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {
 		return nil, "", err
 	}
-	defer end()
+	defer release()
 	filter := allocator.OpenFilter{
-		SKU:       allocator.SKU(ask.SKU),
-		BuyerID:   ask.BuyerID,
-		Buyer:     r.hash.buyer(ask.BuyerID),
-		Reference: ask.Reference,
-		Sold:      ask.Sold,
-		Ended:     ask.Ended,
-		Preorders: ask.Preorders,
-		Spelling:  ask.Spelling,
+		SKU:       allocator.SKU(query.SKU),
+		BuyerID:   query.BuyerID,
+		Buyer:     r.hasher.buyerHash(query.BuyerID),
+		Reference: query.Reference,
+		Sold:      query.Sold,
+		Ended:     query.Ended,
+		Preorders: query.Preorders,
+		Spelling:  query.Spelling,
 	}
-	if ask.Age > 0 {
-		filter.Before = allocator.Millis(r.now().Add(-ask.Age).UnixMilli())
+	if query.Age > 0 {
+		filter.Before = allocator.Millis(r.now().Add(-query.Age).UnixMilli())
 	}
-	if ask.Key != "" {
-		filter.Key = r.hash.key(domainIdempotency, ask.BuyerID, ask.Key)
+	if query.Key != "" {
+		filter.Key = r.hasher.commandKey(domainIdempotency, query.BuyerID, query.Key)
 		filter.BuyerID, filter.Buyer = "", allocator.Buyer{} // The reservation may have another buyer by now.
 	}
-	ask.Limit = min(ask.Limit, shardrpc.MaxOpenPerRequest-1)
+	query.Limit = min(query.Limit, shardrpc.MaxOpenPerRequest-1)
 	// One extra result shows whether there is another page.
-	found, err = r.openIn(ctx, r.homesOf(&ask), filter, after, ask.Limit+1)
+	found, err = r.searchShards(ctx, r.shardsToSearch(&query), filter, after, query.Limit+1)
 	if err != nil {
 		return nil, "", asUnavailable(err)
 	}
 	slices.SortFunc(found, func(a, b allocator.Reservation) int {
 		return cmp.Or(cmp.Compare(a.Created, b.Created), cmp.Compare(a.ID.Shard, b.ID.Shard), cmp.Compare(a.ID.Seq, b.ID.Seq))
 	})
-	if len(found) > ask.Limit {
-		found = found[:ask.Limit]
-		for _, held := range found {
-			after[held.ID.Shard] = max(after[held.ID.Shard], held.ID.Seq)
+	if len(found) > query.Limit {
+		found = found[:query.Limit]
+		for _, reservation := range found {
+			after[reservation.ID.Shard] = max(after[reservation.ID.Shard], reservation.ID.Seq)
 		}
-		next = encodePlaces(after)
+		next = encodeSearchCursor(after)
 	}
 	return found, next, nil
 }
 
 // shardsToSearch returns the shards that can have matches for a query. A query by buyer needs all active shards,
 // because a reservation that got its buyer later stays on the home shard of its key.
-func (r *stock) homesOf(ask *OpenQuery) (homes []allocator.ShardID) {
-	if ask.Key != "" {
-		key := r.hash.key(domainIdempotency, ask.BuyerID, ask.Key)
-		homes = append(homes, r.homeOf(cmp.Or(ask.BuyerID, ask.Key), key, r.hash.buyer(ask.BuyerID)))
+func (r *stockOps) shardsToSearch(query *OpenQuery) (homes []allocator.ShardID) {
+	if query.Key != "" {
+		key := r.hasher.commandKey(domainIdempotency, query.BuyerID, query.Key)
+		homes = append(homes, r.homeShardOf(cmp.Or(query.BuyerID, query.Key), key, r.hasher.buyerHash(query.BuyerID)))
 		if r.isSplit() && homes[0] != 0 {
 			homes = append(homes, 0) // Shard 0 has the reservations from before the split.
 		}
 		return homes
 	}
-	for shard := range r.selling() {
+	for shard := range r.activeShards() {
 		homes = append(homes, allocator.ShardID(shard))
 	}
 	return homes
@@ -102,22 +102,22 @@ func (r *stock) homesOf(ask *OpenQuery) (homes []allocator.ShardID) {
 
 // searchShards returns up to limit matching reservations from each shard. after holds, for each shard, the sequence
 // number after which to start.
-func (r *stock) openIn(
+func (r *stockOps) searchShards(
 	ctx context.Context, shards []allocator.ShardID, f allocator.OpenFilter, after []uint64, limit int,
 ) ([]allocator.Reservation, error) {
-	answers := make([][]allocator.Reservation, len(shards))
-	err := InParallel(fillParallel, len(shards), func(i int) error {
+	results := make([][]allocator.Reservation, len(shards))
+	err := InParallel(maxParallelShardReads, len(shards), func(i int) error {
 		f := f
 		f.After = after[shards[i]]
-		a, err := r.dispatch.Open(ctx, shardrpc.OpenRequest{Shard: shards[i], Filter: f, Limit: limit})
-		answers[i] = a.Reservations
+		a, err := r.dispatcher.Open(ctx, shardrpc.OpenRequest{Shard: shards[i], Filter: f, Limit: limit})
+		results[i] = a.Reservations
 		return err
 	})
-	return slices.Concat(answers...), err
+	return slices.Concat(results...), err
 }
 
 // encodeSearchCursor encodes the sequence number of the last reservation that was returned from each shard.
-func encodePlaces(after []uint64) string {
+func encodeSearchCursor(after []uint64) string {
 	var raw []byte
 	for _, seq := range after {
 		raw = binary.AppendUvarint(raw, seq)
@@ -125,7 +125,7 @@ func encodePlaces(after []uint64) string {
 	return base64.RawURLEncoding.EncodeToString(raw)
 }
 
-func decodePlaces(cursor string, shards int) ([]uint64, error) {
+func decodeSearchCursor(cursor string, shards int) ([]uint64, error) {
 	after := make([]uint64, shards)
 	if cursor == "" {
 		return after, nil
@@ -134,7 +134,7 @@ func decodePlaces(cursor string, shards int) ([]uint64, error) {
 	for i := range after {
 		seq, n := binary.Uvarint(raw)
 		if n <= 0 || err != nil {
-			return nil, badCursor()
+			return nil, invalidCursorError()
 		}
 		after[i], raw = seq, raw[n:]
 	}

@@ -16,11 +16,11 @@ import (
 )
 
 // TestCutBatcherSharesReads checks that callers that arrive while the shards are being read share the next batch.
-func TestManyWhoLookShareTheQuestions(t *testing.T) {
+func TestCutBatcherSharesReads(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var asked []int // The number of SKUs in each batch.
 		var mu sync.Mutex
-		l := &looks{ask: func(ctx context.Context, skus []allocator.SKU) (all []shardrpc.Gathered) {
+		l := &cutBatcher{fetch: func(ctx context.Context, skus []allocator.SKU) (all []shardrpc.Gathered) {
 			mu.Lock()
 			asked = append(asked, len(skus))
 			mu.Unlock()
@@ -38,7 +38,7 @@ func TestManyWhoLookShareTheQuestions(t *testing.T) {
 				}
 			})
 		}
-		for range maxLooks {
+		for range maxConcurrentBatches {
 			read(t.Context(), "first", true)
 			synctest.Wait()
 		}
@@ -50,18 +50,18 @@ func TestManyWhoLookShareTheQuestions(t *testing.T) {
 		read(gone, "0", false)
 		readers.Wait()
 		synctest.Wait()
-		if len(asked) != maxLooks+2 || slices.Max(asked) != shardrpc.MaxLook || l.under != 0 || len(l.waiting) != 0 {
-			t.Errorf("the batch sizes are %v with %d still running, want %d batches, at least one full, and none running", asked, l.under, maxLooks+2)
+		if len(asked) != maxConcurrentBatches+2 || slices.Max(asked) != shardrpc.MaxLook || l.running != 0 || len(l.queued) != 0 {
+			t.Errorf("the batch sizes are %v with %d still running, want %d batches, at least one full, and none running", asked, l.running, maxConcurrentBatches+2)
 		}
 	})
 }
 
 // TestCutBatcherSkipsAbandonedBatches checks that batches without waiting callers are dropped. Otherwise, they
 // would pile up ahead of later callers while a shard does not respond.
-func TestNobodyLooksForThoseWhoHaveLeft(t *testing.T) {
+func TestCutBatcherSkipsAbandonedBatches(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var asked atomic.Int64
-		l := &looks{ask: func(_ context.Context, skus []allocator.SKU) []shardrpc.Gathered {
+		l := &cutBatcher{fetch: func(_ context.Context, skus []allocator.SKU) []shardrpc.Gathered {
 			asked.Add(1)
 			<-time.After(time.Second)
 			return make([]shardrpc.Gathered, len(skus))
@@ -75,8 +75,8 @@ func TestNobodyLooksForThoseWhoHaveLeft(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		if n := asked.Load(); n > maxLooks || l.under != 0 {
-			t.Errorf("%d batches were fetched and %d are running, want at most %d and 0", n, l.under, maxLooks)
+		if n := asked.Load(); n > maxConcurrentBatches || l.running != 0 {
+			t.Errorf("%d batches were fetched and %d are running, want at most %d and 0", n, l.running, maxConcurrentBatches)
 		}
 	})
 }

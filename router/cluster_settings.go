@@ -27,8 +27,8 @@ type SalesRequest struct {
 //
 // The end of ctx abandons the request only until the change is recorded. A client that has disconnected may have
 // sent the opposite request since then.
-func (r *cluster) SetSales(ctx context.Context, req SalesRequest) (s api.Sales, err error) {
-	if err := r.knows(format.Facts); err != nil {
+func (r *clusterOps) SetSales(ctx context.Context, req SalesRequest) (s api.Sales, err error) {
+	if err := r.requireFormat(format.Facts); err != nil {
 		return s, err
 	}
 	change := clusterconfig.Change{
@@ -42,11 +42,11 @@ func (r *cluster) SetSales(ctx context.Context, req SalesRequest) (s api.Sales, 
 		return s, err
 	}
 	ctx = context.WithoutCancel(ctx)
-	agreed := r.members.Cluster()
-	s = SalesOf(agreed)
+	config := r.members.Cluster()
+	s = SalesOf(config)
 	var mu sync.Mutex
-	_ = InParallel(agreed.Selling(), agreed.Selling(), func(shard int) error {
-		if _, err := r.propose(ctx, allocator.ShardID(shard), &allocator.SetSales{Turn: agreed.Sales.Turn}); err != nil {
+	_ = InParallel(config.Selling(), config.Selling(), func(shard int) error {
+		if _, err := r.propose(ctx, allocator.ShardID(shard), &allocator.SetSales{Turn: config.Sales.Turn}); err != nil {
 			mu.Lock()
 			defer mu.Unlock()
 			s.PendingShards = append(s.PendingShards, shard)
@@ -71,36 +71,36 @@ func SalesOf(c *clusterconfig.Cluster) api.Sales {
 
 // SetReturnWindow sets the return window, overriding the nodes' settings. The result includes the number of sales
 // that the change purges. With dryRun, it only computes the result.
-func (r *cluster) SetReturnsFor(ctx context.Context, span time.Duration, key string, look bool) (s api.ReturnsFor, err error) {
-	if err := r.knows(format.Facts); err != nil {
+func (r *clusterOps) SetReturnsFor(ctx context.Context, window time.Duration, key string, dryRun bool) (s api.ReturnsFor, err error) {
+	if err := r.requireFormat(format.Facts); err != nil {
 		return s, err
 	}
-	bounded, end, err := r.during(ctx, anyOther)
+	bounded, release, err := r.admitBlocking(ctx, priorityHighest)
 	if err != nil {
 		return s, err
 	}
-	s = api.ReturnsFor{Seconds: int64(span / time.Second), WasSeconds: r.look(bounded).ReturnsForSeconds}
-	for shard := 0; shard < r.selling() && err == nil; shard++ {
+	s = api.ReturnsFor{Seconds: int64(window / time.Second), WasSeconds: r.readStatus(bounded).ReturnsForSeconds}
+	for shard := 0; shard < r.activeShards() && err == nil; shard++ {
 		var a shardrpc.OpenAnswer
-		soldBefore := allocator.Millis(r.now().Add(-span).UnixMilli())
-		a, err = r.dispatch.Open(bounded, shardrpc.OpenRequest{Shard: allocator.ShardID(shard), SoldBefore: soldBefore})
+		soldBefore := allocator.Millis(r.now().Add(-window).UnixMilli())
+		a, err = r.dispatcher.Open(bounded, shardrpc.OpenRequest{Shard: allocator.ShardID(shard), SoldBefore: soldBefore})
 		s.Forgets += a.Sales
 	}
-	end()
-	if err != nil || look {
+	release()
+	if err != nil || dryRun {
 		return s, asUnavailable(err)
 	}
-	keep := allocator.Millis(span.Milliseconds())
-	if err := r.ChangeCluster(ctx, clusterconfig.Change{Op: clusterconfig.SetReturns, Returns: keep, Key: key}); err != nil {
+	windowMS := allocator.Millis(window.Milliseconds())
+	if err := r.ChangeCluster(ctx, clusterconfig.Change{Op: clusterconfig.SetReturns, Returns: windowMS, Key: key}); err != nil {
 		return s, err
 	}
 	// Leaders never shorten the window by themselves, so each shard needs a command. A leader that has not seen the
 	// configuration change yet raises the window again, which the check below detects.
-	err = InParallel(r.shards, r.shards, func(shard int) error {
-		_, err := r.propose(ctx, allocator.ShardID(shard), &allocator.KeepReceipts{For: min(keep, allocator.MaxReturnsFor-1)})
+	err = InParallel(r.shardCount, r.shardCount, func(shard int) error {
+		_, err := r.propose(ctx, allocator.ShardID(shard), &allocator.KeepReceipts{For: min(windowMS, allocator.MaxReturnsFor-1)})
 		return err
 	})
-	if err != nil || r.look(ctx).ReturnsForSeconds != s.Seconds {
+	if err != nil || r.readStatus(ctx).ReturnsForSeconds != s.Seconds {
 		return s, &UnknownOutcome{Reason: shardrpc.ReasonDeadline}
 	}
 	return s, nil

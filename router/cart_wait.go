@@ -1,0 +1,80 @@
+package router
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"stockade/allocator"
+	"stockade/shard/shardrpc"
+)
+
+// waitOnAllCandidates sends one waiting attempt for each candidate SKU of a line that is merely out of stock. All
+// attempts have the request's idempotency key, so the shard lets only one of them reserve units and replays that
+// result to the others.
+func (p *proposal) waitOnAllCandidates(command allocator.Command, line *cartLine) {
+	candidates := p.search.outOfStockCandidates(line)
+	w := &parallelWait{request: p, line: line, responses: make([]shardrpc.Response, len(candidates)), pending: len(candidates)}
+	attempts := make([]*shardrpc.Proposal, len(candidates))
+	for i, candidateIndex := range candidates {
+		line.takeOnly(candidateIndex, line.minUnits())
+		next, err := p.buildAttempt(command)
+		if err != nil {
+			p.fail(err)
+			return
+		}
+		next.WaitUntil, next.Done = p.search.waitUntil, func(resp shardrpc.Response) { w.onResponse(i, resp) }
+		attempts[i] = next
+	}
+	p.search.waitUntil = time.Time{}
+	for _, next := range attempts {
+		p.router.dispatcher.Propose(next)
+	}
+}
+
+// parallelWait collects the responses to the attempts of waitOnAllCandidates.
+type parallelWait struct {
+	request *proposal
+	line    *cartLine // The line that could not be filled.
+
+	mu        sync.Mutex // It guards the fields below.
+	responses []shardrpc.Response
+	// The number of attempts without a response. It is negative once an attempt has succeeded.
+	pending int
+}
+
+// onResponse records the response to attempt i. It resumes the request as soon as one attempt has succeeded, or
+// when all attempts have failed.
+func (w *parallelWait) onResponse(i int, resp shardrpc.Response) {
+	w.mu.Lock()
+	w.responses[i] = resp
+	w.pending--
+	resume := w.pending == 0
+	if w.pending > 0 && responseRank(resp) == 0 {
+		w.pending, resume = -1, true
+	} else if resume {
+		bestRank := responseRank(slices.MinFunc(w.responses, func(a, b shardrpc.Response) int { return responseRank(a) - responseRank(b) }))
+		i = slices.IndexFunc(w.responses, func(r shardrpc.Response) bool { return responseRank(r) == bestRank })
+		resp = w.responses[i]
+	}
+	w.mu.Unlock()
+	if resume {
+		w.line.takeOnly(w.request.search.outOfStockCandidates(w.line)[i], w.line.minUnits())
+		w.request.onResponse(resp)
+	}
+}
+
+// responseRank orders the responses of parallel attempts. The request gets the response with the lowest rank.
+func responseRank(resp shardrpc.Response) int {
+	switch code := allocator.ResultCode(resp.Result); {
+	case resp.Outcome == shardrpc.Unknown:
+		return 1
+	case resp.Outcome == shardrpc.NotApplied:
+		return 2
+	case code == allocator.CodeOK:
+		return 0
+	case !allowsNextCandidate(code):
+		return 3
+	}
+	return 4
+}

@@ -1,0 +1,123 @@
+package router
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"stockade/allocator"
+	"stockade/shard/shardrpc"
+)
+
+// readCuts reads the stock levels of up to shardrpc.MaxLook SKUs from all active shards, in one round. The cuts may
+// be inexact.
+func (r *core) readCuts(ctx context.Context, skus []allocator.SKU) []shardrpc.Gathered {
+	r.metrics.cutRounds.Inc()
+	return r.dispatcher.Look(ctx, skus, false)
+}
+
+// forEachCut reads any number of SKUs with readCuts and calls visit for each. It stops with an *Unavailable if a shard
+// does not respond.
+func (r *core) forEachCut(
+	ctx context.Context, skus []allocator.SKU, visit func(sku allocator.SKU, cut shardrpc.Gathered, asOf time.Time),
+) error {
+	for part := range slices.Chunk(skus, shardrpc.MaxLook) {
+		asOf := r.now()
+		for i, cut := range r.readCuts(ctx, part) {
+			if err := r.requireAllShards(cut); err != nil {
+				return err
+			}
+			visit(part[i], cut, asOf)
+		}
+	}
+	return nil
+}
+
+// maxConcurrentBatches is the number of batched reads in progress at once. With two, shards can serve one batch
+// while the other is on the network.
+const maxConcurrentBatches = 2
+
+// cutBatcher combines concurrent reads of stock levels into batches, so that each read gets cheaper as the load
+// grows. It is safe for concurrent use.
+type cutBatcher struct {
+	fetch func(context.Context, []allocator.SKU) []shardrpc.Gathered
+
+	mu      sync.Mutex
+	queued  []*cutBatch // The batches that have not started.
+	running int         // The number of goroutines that are fetching batches.
+}
+
+// cutBatch is a set of SKUs whose stock levels are read together.
+type cutBatch struct {
+	skus       []allocator.SKU
+	indexBySKU map[allocator.SKU]int // The index of each SKU in skus and cuts.
+	done       chan struct{}
+	cuts       []shardrpc.Gathered // It is set before done is closed.
+
+	readers int // The number of callers that still wait. cutBatcher.mu guards it.
+}
+
+// read returns the shards' reports on a SKU, from a read that starts after the call. It returns false if ctx ends
+// first.
+func (b *cutBatcher) read(ctx context.Context, sku allocator.SKU) (cut shardrpc.Gathered, ok bool) {
+	batch, index := b.enqueue(sku)
+	select {
+	case <-batch.done:
+		return batch.cuts[index], true
+	case <-ctx.Done():
+		b.mu.Lock()
+		batch.readers--
+		b.mu.Unlock()
+		return cut, false
+	}
+}
+
+// enqueue adds a SKU to the last batch that has not started, and starts a goroutine for it if the limit allows. It
+// returns the batch and the SKU's index in it.
+func (b *cutBatcher) enqueue(sku allocator.SKU) (batch *cutBatch, index int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if n := len(b.queued); n == 0 || len(b.queued[n-1].skus) == shardrpc.MaxLook {
+		b.queued = append(b.queued, &cutBatch{indexBySKU: make(map[allocator.SKU]int), done: make(chan struct{})})
+	}
+	batch = b.queued[len(b.queued)-1]
+	batch.readers++
+	index, ok := batch.indexBySKU[sku]
+	if !ok {
+		index = len(batch.skus)
+		batch.indexBySKU[sku], batch.skus = index, append(batch.skus, sku)
+	}
+	if b.running < maxConcurrentBatches {
+		b.running++
+		go b.run()
+	}
+	return batch, index
+}
+
+// run fetches batches until the queue is empty. It does not use a caller's context, because the other callers in a
+// batch still need the result if one cancels.
+func (b *cutBatcher) run() {
+	for next := b.nextBatch(); next != nil; next = b.nextBatch() {
+		ctx, cancel := context.WithTimeout(context.Background(), shardrpc.DefaultTimeout)
+		next.cuts = b.fetch(ctx, next.skus)
+		cancel()
+		close(next.done)
+	}
+}
+
+// nextBatch dequeues the next batch for which a caller still waits. If there is none, it returns nil and counts the
+// calling goroutine as ended.
+func (b *cutBatcher) nextBatch() *cutBatch {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for len(b.queued) > 0 {
+		next := b.queued[0]
+		b.queued = b.queued[1:]
+		if next.readers > 0 {
+			return next
+		}
+	}
+	b.running--
+	return nil
+}

@@ -1,0 +1,105 @@
+package router
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"stockade/allocator"
+	"stockade/router/api"
+)
+
+// Move reassigns units from one SKU to another. The anchor shard of the source SKU applies the command. It can be
+// rejected with CodeKeyReused, CodeSKUNotFound, CodeSKUComposed, CodeBelowReserved or CodeQuantityLimitExceeded.
+func (r *skuOps) Move(ctx context.Context, sku, key string, req *api.MoveRequest) (Changed, error) {
+	switch {
+	case req.ToSKU == sku:
+		return Changed{}, invalidField(api.FieldAt("/to_sku", "must differ from the source SKU"))
+	case roundUpToSecond(req.BackAt) > allocator.MaxBackAt:
+		return Changed{}, invalidField(api.FieldAt("/back_at", "must be before 2106"))
+	}
+	if err := r.requireFormat4(); err != nil {
+		return Changed{}, err
+	}
+	target, targetErr := r.AtAnchor(ctx, req.ToSKU)
+	if _, rejected := errors.AsType[*Refusal](targetErr); targetErr != nil && !rejected {
+		return Changed{}, targetErr
+	}
+	if targetErr == nil {
+		targetErr = r.checkMoveTarget(&target, req)
+	}
+	res, err := r.proposeAtAnchor(ctx, sku, &allocator.MoveStock{
+		Key:      r.hasher.commandKey(domainMove, sku, key),
+		Body:     r.hasher.fingerprint(newBody(domainMove).text(sku).text(req.ToSKU).number(req.Quantity).number(int64(req.BackAt))),
+		SKU:      allocator.SKU(sku),
+		To:       allocator.SKU(req.ToSKU),
+		Policy:   target.Policy,
+		Quantity: allocator.Quantity(req.Quantity),
+		BackAt:   roundUpToSecond(req.BackAt),
+		KeyTime:  r.stockKeyTime(key),
+		// A retry of an applied move is replayed even if the target is now invalid.
+		Repeat: targetErr != nil,
+	})
+	if rejection, ok := errors.AsType[*Refusal](err); ok && rejection.Code == allocator.CodePreconditionFailed {
+		err = targetErr
+	}
+	if err == nil {
+		waitForLevelsToExpire(ctx)
+	}
+	return res, err
+}
+
+// roundUpToSecond rounds a time up to a full second, which is the precision that the log stores for allocations.
+func roundUpToSecond(at api.Time) allocator.Millis { return (allocator.Millis(at) + 999) / 1000 * 1000 }
+
+// checkMoveTarget returns an error if the target SKU cannot receive the units of a move.
+func (r *skuOps) checkMoveTarget(target *allocator.BucketReport, req *api.MoveRequest) error {
+	onHand := target.Stocked() - target.Elsewhere - target.Short
+	switch at := roundUpToSecond(req.BackAt); {
+	case at != 0 && int64(at) <= r.now().UnixMilli():
+		return invalidField(api.FieldAt("/back_at", "must be in the future"))
+	case at != 0 && len(target.Loans) >= allocator.MaxLoans:
+		return invalidField(api.FieldAt("/back_at", fmt.Sprintf("cannot be set: the target SKU already has the maximum of %d temporary allocations", allocator.MaxLoans)))
+	case onHand+allocator.Quantity(req.Quantity) > allocator.MaxOnHand:
+		return &Refusal{
+			Code:      allocator.CodeQuantityLimitExceeded,
+			SKU:       target.SKU,
+			Limit:     allocator.MaxOnHand,
+			Requested: allocator.Quantity(req.Quantity),
+			Available: allocator.MaxOnHand - onHand,
+		}
+	}
+	return nil
+}
+
+// returnAllocations moves the temporarily allocated units of a SKU back to their source SKUs, before the SKU is
+// deleted. The SKU must have no reserved units.
+func (r *skuOps) returnAllocations(ctx context.Context, stock *Stock) error {
+	remaining := stock.Available() - stock.Anchor.Short
+	for _, l := range stock.Anchor.Loans {
+		units := min(l.Units, remaining)
+		source, err := r.AtAnchor(ctx, string(l.Home))
+		cmd := &allocator.MoveStock{
+			Key:      r.hasher.commandKey(domainMove, string(l.SKU), ""),
+			SKU:      l.SKU,
+			To:       l.Home,
+			Policy:   source.Policy,
+			Quantity: units,
+		}
+		if _, rejected := errors.AsType[*Refusal](err); rejected || source.Policy.Composed {
+			// The source SKU was deleted, so the units have nowhere to return to.
+			cmd.Policy = allocator.Policy{Deleted: true}
+			cmd.Back = true
+			cmd.BackAt = l.At
+			err = nil
+		}
+		if err == nil && units > 0 {
+			_, err = r.proposeAtAnchor(ctx, string(l.SKU), cmd)
+		}
+		if err != nil {
+			return err
+		}
+		remaining -= units
+	}
+	return nil
+}
