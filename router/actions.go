@@ -113,7 +113,8 @@ const exactLinesRequiredDetail = "must list an exact sku and quantity from the r
 func (r *reservationOps) exchangeCommand(
 	a *api.Action, id allocator.ReservationID, lines []allocator.Line, search *cartSearch,
 ) (*allocator.Exchange, error) {
-	if slices.ContainsFunc(a.InsteadOf, func(l api.Line) bool { return l.AnyOf != nil || l.AtLeast != 0 || l.Quantity == 0 }) {
+	isInexact := func(l api.Line) bool { return l.AnyOf != nil || l.AtLeast != 0 || l.Quantity == 0 }
+	if slices.ContainsFunc(a.InsteadOf, isInexact) {
 		return nil, invalidField(api.FieldAt("/instead_of", exactLinesRequiredDetail))
 	}
 	if len(a.InsteadOf) > 0 && slices.ContainsFunc(a.Lines, func(l api.Line) bool { return l.AtLeast != 0 }) {
@@ -176,7 +177,10 @@ func (r *reservationOps) returnCommand(
 		body = newBody(domainReturn).lines(lines).text(a.BuyerID).text(string(a.From)).text(string(a.Disposition))
 	}
 	cmd := &allocator.Return{
-		Key: r.hasher.commandKey(domainReturn, id.String(), a.IdempotencyKey), Body: r.hasher.fingerprint(body), ID: id, Lines: lines,
+		Key:   r.hasher.commandKey(domainReturn, id.String(), a.IdempotencyKey),
+		Body:  r.hasher.fingerprint(body),
+		ID:    id,
+		Lines: lines,
 	}
 	if a.IdempotencyKey != "" && len(lines) > 0 || r.members.Cluster().Format >= format.Receipts {
 		cmd.Late = true
@@ -205,7 +209,9 @@ var returnSources = map[api.ReturnFrom]allocator.ReturnFrom{
 
 // shipCommand builds the command that reports a shipment. A shipment without lines is idempotent by itself, so it
 // needs no key.
-func (r *reservationOps) shipCommand(a *api.Action, id allocator.ReservationID, lines []allocator.Line) *allocator.Ship {
+func (r *reservationOps) shipCommand(
+	a *api.Action, id allocator.ReservationID, lines []allocator.Line,
+) *allocator.Ship {
 	cmd := &allocator.Ship{ID: id, Lines: lines, At: allocator.Millis(a.HappenedAt)}
 	if a.IdempotencyKey != "" {
 		cmd.Key, cmd.KeyTime = r.hasher.commandKey(domainShip, id.String(), a.IdempotencyKey), partialKeyTime(a, lines)

@@ -48,8 +48,8 @@ func (n *permits) addCartLines(req *api.ReserveBatchItem) {
 	}
 }
 
-// inFlightCost returns how much of the in-flight limit a request uses. Extra lines use at most a quarter of the limit, so
-// that an idle router admits the largest valid batch.
+// inFlightCost returns how much of the in-flight limit a request uses. Extra lines use at most a quarter of the
+// limit, so that an idle router admits the largest valid batch.
 func (r *core) inFlightCost(n permits) int64 {
 	return n.inFlight + min(n.extraLines, r.inFlightLimit/4)
 }

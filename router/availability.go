@@ -35,7 +35,9 @@ func (r *stockOps) AvailabilityAsync(ctx context.Context, sku string, strong boo
 }
 
 // availabilityFromShards reads the availability of a SKU from all active shards.
-func (r *stockOps) availabilityFromShards(ctx context.Context, sku allocator.SKU, strong bool) (api.Availability, error) {
+func (r *stockOps) availabilityFromShards(
+	ctx context.Context, sku allocator.SKU, strong bool,
+) (api.Availability, error) {
 	if strong {
 		return r.strongAvailability(ctx, sku)
 	}

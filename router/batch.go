@@ -17,14 +17,18 @@ func (r *reservationOps) ReserveBatch(ctx context.Context, reqs []api.ReserveBat
 		needed.addRequest(time.Duration(reqs[i].WaitMS) * time.Millisecond)
 		needed.addCartLines(&reqs[i])
 	}
-	return r.runBatch(ctx, priorityReservation, needed, func(i int) (*proposal, error) { return r.reserveProposal(&reqs[i]) })
+	return r.runBatch(ctx, priorityReservation, needed, func(i int) (*proposal, error) {
+		return r.reserveProposal(&reqs[i])
+	})
 }
 
 // ActBatch applies independent actions and returns their outcomes in the same order. Actions on the same
 // reservation may take effect in any order. If it returns an error, nothing was applied.
 func (r *reservationOps) Actions(ctx context.Context, actions []api.Action) ([]Outcome, error) {
 	needed := permits{inFlight: int64(len(actions))}
-	return r.runBatch(ctx, priorityHighest, needed, func(i int) (*proposal, error) { return r.actionProposal(&actions[i]) })
+	return r.runBatch(ctx, priorityHighest, needed, func(i int) (*proposal, error) {
+		return r.actionProposal(&actions[i])
+	})
 }
 
 // runBatch admits a batch, sends its proposals concurrently and waits for all outcomes. The batch has one item for

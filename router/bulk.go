@@ -32,7 +32,9 @@ func (r *skuOps) AppendBulkEntry(ctx context.Context, id string, index int, entr
 
 // SetPausedByJob is SetPaused for a bulk job. It is rejected with CodePreconditionFailed unless the SKU still has the
 // version that its anchor has reported.
-func (r *skuOps) SetPausedByJob(ctx context.Context, anchor *allocator.BucketReport, paused bool, job string) (Changed, error) {
+func (r *skuOps) SetPausedByJob(
+	ctx context.Context, anchor *allocator.BucketReport, paused bool, job string,
+) (Changed, error) {
 	return r.setPaused(ctx, &allocator.SetPaused{
 		SKU: anchor.SKU, Paused: paused, IfMatch: anchor.Policy.PublicVersion(), Job: r.jobFingerprint(job),
 	})
@@ -71,7 +73,9 @@ func (r *skuOps) SealKey(ctx context.Context, sku, key string, kind allocator.Ki
 // UndoMovement is Adjust for a request that reverts the stock movement at req.HappenedAt. since is the time of the
 // first attempt. It is also rejected with CodePreconditionFailed if the SKU was counted or created after the movement,
 // and with CodeKeyExpired if the key of the first attempt may have been purged.
-func (r *skuOps) UndoMovement(ctx context.Context, sku, key string, req *api.AdjustRequest, since api.Time) (Changed, error) {
+func (r *skuOps) UndoMovement(
+	ctx context.Context, sku, key string, req *api.AdjustRequest, since api.Time,
+) (Changed, error) {
 	command := r.adjustCommand(sku, key, req)
 	command.UndoSince = allocator.Millis(since)
 	result, err := r.proposeAtAnchor(ctx, sku, command)

@@ -198,7 +198,8 @@ var statusPrecedence = []api.SaleStatus{api.SalePaused, api.SaleNotOpen, api.Sal
 
 // limitByComponent restricts the availability of a bundle by the availability of one component.
 func limitByComponent(a, part *api.Availability) {
-	a.Status = statusPrecedence[min(slices.Index(statusPrecedence, a.Status), slices.Index(statusPrecedence, part.Status))]
+	first := min(slices.Index(statusPrecedence, a.Status), slices.Index(statusPrecedence, part.Status))
+	a.Status = statusPrecedence[first]
 	a.Available = min(a.Available, part.Available)
 	if a.Status != api.SaleOn {
 		a.Available = 0

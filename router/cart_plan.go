@@ -90,10 +90,12 @@ func (c *cartSearch) recordRejection(rejection *Refusal) {
 		s.maxInStock = limit
 	case allocator.CodeInsufficientStock:
 		s.maxWithBackorders = limit
-	// The SKU is not for sale, but a change can keep the units that it already holds.
 	default:
+		// The SKU is not for sale, but a change can keep the units that it already holds.
 		s.maxWithBackorders, s.notForSale = 0, true
-		i := slices.IndexFunc(rejection.Reservation.Lines, func(l allocator.Line) bool { return l.SKU == rejection.SKU })
+		i := slices.IndexFunc(rejection.Reservation.Lines, func(l allocator.Line) bool {
+			return l.SKU == rejection.SKU
+		})
 		if i >= 0 && c.isChange {
 			s.maxWithBackorders = min(requested-1, int64(rejection.Reservation.Lines[i].Quantity))
 		}

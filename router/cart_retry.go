@@ -67,7 +67,8 @@ func (p *proposal) startCartSearch(command allocator.Command) bool {
 	p.search = newCartSearch()
 	p.search.waitUntil = p.WaitUntil
 	for _, l := range lines {
-		p.search.cartLines = append(p.search.cartLines, newCartLine(api.Line{SKU: string(l.SKU), Quantity: int64(l.Quantity)}))
+		line := newCartLine(api.Line{SKU: string(l.SKU), Quantity: int64(l.Quantity)})
+		p.search.cartLines = append(p.search.cartLines, line)
 	}
 	return true
 }
@@ -77,7 +78,8 @@ func (p *proposal) startCartSearch(command allocator.Command) bool {
 func (p *proposal) expandBundle(sku string, command allocator.Command) {
 	ctx, cancel := context.WithDeadline(context.Background(), p.Deadline)
 	defer cancel()
-	anchor, err := p.router.dispatcher.Bucket(ctx, allocator.Anchor(allocator.SKU(sku), p.router.anchorShards), allocator.SKU(sku), false)
+	anchorShard := allocator.Anchor(allocator.SKU(sku), p.router.anchorShards)
+	anchor, err := p.router.dispatcher.Bucket(ctx, anchorShard, allocator.SKU(sku), false)
 	components, _ := Described(&anchor)
 	switch {
 	case err != nil:

@@ -61,7 +61,9 @@ func cartSearchFor(lines []api.Line) (*cartSearch, error) {
 		}
 		c.cartLines = append(c.cartLines, line)
 	}
-	slices.SortStableFunc(c.cartLines, func(a, b cartLine) int { return strings.Compare(a.candidates[0].sku, b.candidates[0].sku) })
+	slices.SortStableFunc(c.cartLines, func(a, b cartLine) int {
+		return strings.Compare(a.candidates[0].sku, b.candidates[0].sku)
+	})
 	return c, nil
 }
 
@@ -121,7 +123,9 @@ func (c *cartSearch) unitsPerItem(item, sku string) int64 {
 
 // lineMayUse reports whether a SKU is a candidate of the line, or a component of a candidate.
 func (c *cartSearch) lineMayUse(line *cartLine, sku string) bool {
-	return slices.ContainsFunc(line.candidates, func(option candidate) bool { return c.unitsPerItem(option.sku, sku) > 0 })
+	return slices.ContainsFunc(line.candidates, func(option candidate) bool {
+		return c.unitsPerItem(option.sku, sku) > 0
+	})
 }
 
 // flexibleLines appends the any_of, split and at_least values of a cart to the encoding. It appends nothing if c is
@@ -178,7 +182,9 @@ func (c *cartSearch) explainRejection(err error) {
 	if !rejected || !allowsNextCandidate(rejection.Code) {
 		return
 	}
-	i := slices.IndexFunc(c.cartLines, func(line cartLine) bool { return line.isFlexible() && c.lineMayUse(&line, string(rejection.SKU)) })
+	i := slices.IndexFunc(c.cartLines, func(line cartLine) bool {
+		return line.isFlexible() && c.lineMayUse(&line, string(rejection.SKU))
+	})
 	if i < 0 {
 		return
 	}

@@ -14,7 +14,12 @@ import (
 // result to the others.
 func (p *proposal) waitOnAllCandidates(command allocator.Command, line *cartLine) {
 	candidates := p.search.outOfStockCandidates(line)
-	w := &parallelWait{request: p, line: line, responses: make([]shardrpc.Response, len(candidates)), pending: len(candidates)}
+	w := &parallelWait{
+		request:   p,
+		line:      line,
+		responses: make([]shardrpc.Response, len(candidates)),
+		pending:   len(candidates),
+	}
 	attempts := make([]*shardrpc.Proposal, len(candidates))
 	for i, candidateIndex := range candidates {
 		line.takeOnly(candidateIndex, line.minUnits())
@@ -53,7 +58,8 @@ func (w *parallelWait) onResponse(i int, resp shardrpc.Response) {
 	if w.pending > 0 && responseRank(resp) == 0 {
 		w.pending, resume = -1, true
 	} else if resume {
-		bestRank := responseRank(slices.MinFunc(w.responses, func(a, b shardrpc.Response) int { return responseRank(a) - responseRank(b) }))
+		byRank := func(a, b shardrpc.Response) int { return responseRank(a) - responseRank(b) }
+		bestRank := responseRank(slices.MinFunc(w.responses, byRank))
 		i = slices.IndexFunc(w.responses, func(r shardrpc.Response) bool { return responseRank(r) == bestRank })
 		resp = w.responses[i]
 	}

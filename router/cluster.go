@@ -143,11 +143,13 @@ func rollbackWindowEnd(statuses []shardrpc.MemberStatus, now time.Time) (until t
 // time without one.
 func unreachableSince(statuses []shardrpc.MemberStatus, id shardrpc.NodeID) (since time.Time) {
 	for i := range statuses {
-		if at := statuses[i].Status.Lost[id]; statuses[i].Err == nil && !at.IsZero() && (since.IsZero() || at.Before(since)) {
+		at := statuses[i].Status.Lost[id]
+		if statuses[i].Err == nil && !at.IsZero() && (since.IsZero() || at.Before(since)) {
 			since = at
 		}
 	}
-	if i := slices.IndexFunc(statuses, func(m shardrpc.MemberStatus) bool { return m.Node == id }); i >= 0 && since.IsZero() {
+	i := slices.IndexFunc(statuses, func(m shardrpc.MemberStatus) bool { return m.Node == id })
+	if i >= 0 && since.IsZero() {
 		return statuses[i].Status.WallClock
 	}
 	return since

@@ -71,7 +71,9 @@ func SalesOf(c *clusterconfig.Cluster) api.Sales {
 
 // SetReturnWindow sets the return window, overriding the nodes' settings. The result includes the number of sales
 // that the change purges. With dryRun, it only computes the result.
-func (r *clusterOps) SetReturnsFor(ctx context.Context, window time.Duration, key string, dryRun bool) (s api.ReturnsFor, err error) {
+func (r *clusterOps) SetReturnsFor(
+	ctx context.Context, window time.Duration, key string, dryRun bool,
+) (s api.ReturnsFor, err error) {
 	if err := r.requireFormat(format.Facts); err != nil {
 		return s, err
 	}
@@ -91,13 +93,15 @@ func (r *clusterOps) SetReturnsFor(ctx context.Context, window time.Duration, ke
 		return s, asUnavailable(err)
 	}
 	windowMS := allocator.Millis(window.Milliseconds())
-	if err := r.ChangeCluster(ctx, clusterconfig.Change{Op: clusterconfig.SetReturns, Returns: windowMS, Key: key}); err != nil {
+	change := clusterconfig.Change{Op: clusterconfig.SetReturns, Returns: windowMS, Key: key}
+	if err := r.ChangeCluster(ctx, change); err != nil {
 		return s, err
 	}
 	// Leaders never shorten the window by themselves, so each shard needs a command. A leader that has not seen the
 	// configuration change yet raises the window again, which the check below detects.
 	err = InParallel(r.shardCount, r.shardCount, func(shard int) error {
-		_, err := r.propose(ctx, allocator.ShardID(shard), &allocator.KeepReceipts{For: min(windowMS, allocator.MaxReturnsFor-1)})
+		cmd := &allocator.KeepReceipts{For: min(windowMS, allocator.MaxReturnsFor-1)}
+		_, err := r.propose(ctx, allocator.ShardID(shard), cmd)
 		return err
 	})
 	if err != nil || r.readStatus(ctx).ReturnsForSeconds != s.Seconds {

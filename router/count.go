@@ -107,7 +107,7 @@ func (r *skuOps) queryAnchors(
 	return nil
 }
 
-// proposeCount proposes one inventory count to the SKU's anchor shard. If findUnknownShipping is set, the shard only
+// proposeCount proposes one inventory count to the SKU's anchor shard. If shippingUnknown is set, the shard only
 // replays an earlier count with the same key, and a first attempt fails with ShippingUnknown.
 func (r *skuOps) proposeCount(ctx context.Context, item *CountItem, shippingUnknown bool) Counted {
 	if err := r.checkEventTime("/counted_at", item.CountedAt); err != nil {

@@ -1,11 +1,9 @@
 package router
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"stockade/allocator"
@@ -46,8 +44,8 @@ func (r *core) pauseBeforeCut(ctx context.Context, sku allocator.SKU, pause time
 	return nil
 }
 
-// unitsCountedTwice returns the number of units that appear in two reports of a cut, because the sender reported before a
-// transfer and the receiver after it. It returns 0 for an exact cut.
+// unitsCountedTwice returns the number of units that appear in two reports of a cut, because the sender reported
+// before a transfer and the receiver after it. It returns 0 for an exact cut.
 func unitsCountedTwice(cut allocator.Cut) (units allocator.Quantity) {
 	for i := range cut {
 		for _, flow := range cut[i].Flows {
@@ -91,22 +89,6 @@ func asUnavailable(err error) error {
 		return shardUnavailable(u.Shard, u.Reason, u.Since)
 	}
 	return err
-}
-
-// InParallel calls do for each index below n, with at most limit calls running concurrently. It returns the error
-// with the lowest index.
-func InParallel(limit, n int, do func(i int) error) error {
-	errs, slots := make([]error, n), make(chan struct{}, limit)
-	var wg sync.WaitGroup
-	for i := range n {
-		slots <- struct{}{}
-		wg.Go(func() {
-			errs[i] = do(i)
-			<-slots
-		})
-	}
-	wg.Wait()
-	return cmp.Or(errs...)
 }
 
 // deadlineWithMargin returns deadline minus margin. The margin is capped at a quarter of the time between began and

@@ -29,7 +29,7 @@ type Refusal struct {
 	// DifferingFields lists the known fields in which the request differs from the first one with the same key.
 	Differs []string
 
-	// Reservation is set if the refusal concerns an existing one.
+	// Reservation is set if the rejection concerns an existing reservation.
 	Reservation allocator.Reservation
 }
 
@@ -77,7 +77,7 @@ func (e *Invalid) Error() string { return fmt.Sprintf("invalid request: %d error
 func invalidField(e api.FieldError) error { return &Invalid{[]api.FieldError{e}} }
 
 // ShippingUnknown is the error for an inventory count of a SKU that has sales but no reported shipment. Stockade
-// cannot tell whether the count includes the sold units. The value is the SKU.
+// cannot determine whether the count includes the sold units. The value is the SKU.
 type ShippingUnknown string
 
 // Error names the SKU.

@@ -114,7 +114,10 @@ const eventCursorVersion = 1
 
 // parseCursor decodes a cursor. It returns events.ErrGone for a cursor from another cluster.
 func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
-	c := &EventCursor{Cluster: crc32.ChecksumIEEE([]byte(f.members.Cluster().ID)), positions: make([]events.Position, f.shardCount)}
+	c := &EventCursor{
+		Cluster:   crc32.ChecksumIEEE([]byte(f.members.Cluster().ID)),
+		positions: make([]events.Position, f.shardCount),
+	}
 	switch text {
 	case FromPresent:
 		return c, nil
@@ -198,7 +201,8 @@ func (r *eventReader) resolveStartPositions() error {
 	defer cancel()
 	for shard := range r.cursor.positions {
 		for r.cursor.positions[shard] == events.Now {
-			next, err := r.dispatcher.Events(ctx, shardrpc.EventsRequest{Shard: allocator.ShardID(shard), From: events.Now}, nil)
+			request := shardrpc.EventsRequest{Shard: allocator.ShardID(shard), From: events.Now}
+			next, err := r.dispatcher.Events(ctx, request, nil)
 			if err == nil {
 				r.cursor.positions[shard] = next
 			} else if !sleep.For(ctx, eventPollInterval) {

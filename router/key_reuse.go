@@ -21,7 +21,10 @@ func (p *proposal) explainKeyReuse(err error) {
 		return
 	}
 	first := rejection.Reservation
-	if slices.ContainsFunc(first.Lines, func(l allocator.Line) bool { return p.checkSKUAccess != nil && p.checkSKUAccess(string(l.SKU)) != nil }) {
+	isForbidden := func(l allocator.Line) bool {
+		return p.checkSKUAccess != nil && p.checkSKUAccess(string(l.SKU)) != nil
+	}
+	if slices.ContainsFunc(first.Lines, isForbidden) {
 		rejection.Reservation = allocator.Reservation{}
 	}
 	if first.ID == (allocator.ReservationID{}) || first.Receipt() { // The details of the first request were purged.
@@ -50,10 +53,14 @@ func (p *proposal) explainKeyReuse(err error) {
 
 // differingLineFields returns the fields in which the requested lines differ from those of the first reservation.
 // certain is false for a confirmed reservation, whose quantities may have changed through returns.
-func differingLineFields(requested []allocator.Line, first *allocator.Reservation, cart bool) (fields []string, certain bool) {
+func differingLineFields(
+	requested []allocator.Line, first *allocator.Reservation, cart bool,
+) (fields []string, certain bool) {
 	certain = first.Status != allocator.StatusConfirmed
 	sameSKUs := slices.EqualFunc(requested, first.Lines, func(a, b allocator.Line) bool { return a.SKU == b.SKU })
-	sameUnits := slices.EqualFunc(requested, first.Lines, func(a, b allocator.Line) bool { return a.Quantity == b.Quantity })
+	sameUnits := slices.EqualFunc(requested, first.Lines, func(a, b allocator.Line) bool {
+		return a.Quantity == b.Quantity
+	})
 	switch {
 	case sameSKUs && (sameUnits || !certain):
 		return nil, certain

@@ -62,7 +62,7 @@ func (r *stockOps) listRequest(s Selection) shardrpc.SKUsRequest {
 }
 
 // applyFilter removes the rows that do not match a filter. The anchor shards filter too, but nodes of earlier releases
-// ignore filters, and an anchor shard alone cannot tell whether a SKU is sold out.
+// ignore filters, and an anchor shard alone cannot determine whether a SKU is sold out.
 func (r *stockOps) applyFilter(
 	ctx context.Context, f *shardrpc.Filter, rows []allocator.SKUSummary,
 ) ([]allocator.SKUSummary, error) {

@@ -184,7 +184,9 @@ func (r *clusterOps) Removal(ctx context.Context, node shardrpc.NodeID) (ops api
 	return previewRemoval(r.members.Cluster(), status, node)
 }
 
-func previewRemoval(config *clusterconfig.Cluster, status api.Cluster, node shardrpc.NodeID) (ops api.Operations, err error) {
+func previewRemoval(
+	config *clusterconfig.Cluster, status api.Cluster, node shardrpc.NodeID,
+) (ops api.Operations, err error) {
 	change := clusterconfig.Change{Op: clusterconfig.Remove, Node: node}
 	next, err := config.Changed(change)
 	if err == nil {
@@ -249,7 +251,8 @@ func shardOperations(config *clusterconfig.Cluster, status *api.Cluster, s *api.
 			ops = append(ops, api.Operation{Kind: opDropReplica, Node: node, Shard: &s.Shard})
 		}
 	}
-	if first := preferredLeader(config, status, s); len(ops) == 0 && first != "" && (s.Leader == nil || *s.Leader != first) {
+	first := preferredLeader(config, status, s)
+	if len(ops) == 0 && first != "" && (s.Leader == nil || *s.Leader != first) {
 		ops = append(ops, api.Operation{Kind: opTransferLeadership, Node: first, Shard: &s.Shard})
 	}
 	return ops

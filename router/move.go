@@ -29,8 +29,9 @@ func (r *skuOps) Move(ctx context.Context, sku, key string, req *api.MoveRequest
 		targetErr = r.checkMoveTarget(&target, req)
 	}
 	res, err := r.proposeAtAnchor(ctx, sku, &allocator.MoveStock{
-		Key:      r.hasher.commandKey(domainMove, sku, key),
-		Body:     r.hasher.fingerprint(newBody(domainMove).text(sku).text(req.ToSKU).number(req.Quantity).number(int64(req.BackAt))),
+		Key: r.hasher.commandKey(domainMove, sku, key),
+		Body: r.hasher.fingerprint(newBody(domainMove).
+			text(sku).text(req.ToSKU).number(req.Quantity).number(int64(req.BackAt))),
 		SKU:      allocator.SKU(sku),
 		To:       allocator.SKU(req.ToSKU),
 		Policy:   target.Policy,

@@ -24,7 +24,7 @@ const (
 )
 
 // hasMessagesInTransit reports whether another shard has sent messages that the given shard has not received. It
-// also returns true if a report lacks the counters to tell.
+// also returns true if a report lacks the message counters.
 func hasMessagesInTransit(cut allocator.Cut, to *allocator.BucketReport) bool {
 	return slices.ContainsFunc(cut, func(from allocator.BucketReport) bool {
 		sent, received := from.Vector.Sent, to.Vector.Received
@@ -77,7 +77,9 @@ func (r *skuOps) awaitPolicyVersion(ctx context.Context, sku allocator.SKU, vers
 func shardsBehindVersion(g *shardrpc.Gathered, version uint64) (behind []int) {
 	for i := range g.Cut {
 		b := &g.Cut[i]
-		if b.Known && (b.Policy.Version < version || b.Counting) || !b.Known && version > 1 && hasMessagesInTransit(g.Cut, b) {
+		outdated := b.Known && (b.Policy.Version < version || b.Counting)
+		mayGetOldPolicy := !b.Known && version > 1 && hasMessagesInTransit(g.Cut, b)
+		if outdated || mayGetOldPolicy {
 			behind = append(behind, int(b.Shard))
 		}
 	}

@@ -153,6 +153,8 @@ func (p *proposal) complete(res allocator.Result, err error) {
 }
 
 // propose applies a command and waits for its result.
-func (r *core) propose(ctx context.Context, shard allocator.ShardID, command allocator.Command) (allocator.Result, error) {
+func (r *core) propose(
+	ctx context.Context, shard allocator.ShardID, command allocator.Command,
+) (allocator.Result, error) {
 	return r.submitAndWait(ctx, priorityHighest, newProposal(shard, command))
 }

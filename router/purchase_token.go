@@ -37,7 +37,9 @@ const (
 // PurchaseTokenAsync issues a token for one reservation of a SKU, bound to a buyer if the request names one. It
 // reads the availability as AvailabilityAsync does. If the token could not be used before it expires, the request
 // is rejected with CodeSKUNotFound, CodeSaleNotOpen or CodeInsufficientStock.
-func (r *stockOps) PurchaseTokenAsync(ctx context.Context, req *api.PurchaseTokenRequest, done func(api.PurchaseToken, error)) {
+func (r *stockOps) PurchaseTokenAsync(
+	ctx context.Context, req *api.PurchaseTokenRequest, done func(api.PurchaseToken, error),
+) {
 	r.AvailabilityAsync(ctx, req.SKU, false, func(a api.Availability, err error) {
 		issued := r.now()
 		expiresAt := api.TimeOf(issued.Add(r.hasher.tokenSigner.ttl))

@@ -25,7 +25,9 @@ type Outcome struct {
 }
 
 // ReserveAsync reserves units. It can be rejected with any of the reservation codes of package allocator.
-func (r *reservationOps) ReserveAsync(ctx context.Context, req *api.ReserveBatchItem, done func(allocator.Result, error)) Pending {
+func (r *reservationOps) ReserveAsync(
+	ctx context.Context, req *api.ReserveBatchItem, done func(allocator.Result, error),
+) Pending {
 	p, err := r.reserveProposal(req)
 	if err != nil {
 		done(allocator.Result{}, err)
@@ -58,7 +60,11 @@ func (r *reservationOps) reserveProposal(req *api.ReserveBatchItem) (*proposal, 
 	if search != nil {
 		cmd.Choice, cmd.InStock = true, search.inStockMask(lines)
 	}
-	p := &proposal{maxWait: time.Duration(req.WaitMS) * time.Millisecond, usesLinesField: len(req.Lines) > 0, search: search}
+	p := &proposal{
+		maxWait:        time.Duration(req.WaitMS) * time.Millisecond,
+		usesLinesField: len(req.Lines) > 0,
+		search:         search,
+	}
 	p.Unkeyed = req.IdempotencyKey == ""
 	if p.Unkeyed && req.BuyerID == "" { // Any shard may process the request.
 		if p.maxWait == 0 && search == nil {
@@ -125,7 +131,9 @@ func (r *reservationOps) Sale(ctx context.Context, id string) (res allocator.Res
 	return r.readReservation(ctx, id, true)
 }
 
-func (r *reservationOps) readReservation(ctx context.Context, id string, includeReceipt bool) (res allocator.Reservation, err error) {
+func (r *reservationOps) readReservation(
+	ctx context.Context, id string, includeReceipt bool,
+) (res allocator.Reservation, err error) {
 	parsedID, err := r.parseID(id)
 	if err != nil {
 		return res, err

@@ -31,7 +31,9 @@ type OpenQuery struct {
 // SearchReservations returns the reservations that match a query, the oldest first, and the cursor of the next
 // page. The cursor is empty after the last page. A query by key reads only the key's home shard, and other queries
 // read all active shards.
-func (r *stockOps) OpenReservations(ctx context.Context, query OpenQuery) (found []allocator.Reservation, next string, err error) {
+func (r *stockOps) OpenReservations(
+	ctx context.Context, query OpenQuery,
+) (found []allocator.Reservation, next string, err error) {
 	after, err := decodeSearchCursor(query.Cursor, r.shardCount)
 	if err == nil && (query.Sold || query.Ended) {
 		err = r.requireFormat4()
@@ -71,7 +73,11 @@ func (r *stockOps) OpenReservations(ctx context.Context, query OpenQuery) (found
 		return nil, "", asUnavailable(err)
 	}
 	slices.SortFunc(found, func(a, b allocator.Reservation) int {
-		return cmp.Or(cmp.Compare(a.Created, b.Created), cmp.Compare(a.ID.Shard, b.ID.Shard), cmp.Compare(a.ID.Seq, b.ID.Seq))
+		return cmp.Or(
+			cmp.Compare(a.Created, b.Created),
+			cmp.Compare(a.ID.Shard, b.ID.Shard),
+			cmp.Compare(a.ID.Seq, b.ID.Seq),
+		)
 	})
 	if len(found) > query.Limit {
 		found = found[:query.Limit]

@@ -100,8 +100,14 @@ func (r *skuOps) StoreSKU(ctx context.Context, req *PutSKURequest) (Changed, err
 		return Changed{}, err
 	}
 	cmd := &allocator.PutSKU{
-		Key: r.hasher.commandKey(domainPut, req.SKU, req.Key), SKU: allocator.SKU(req.SKU), Policy: policy,
-		HasOnHand: req.OnHand != nil, IfNoneMatch: req.IfNoneMatch, IfMatch: req.IfMatch, Metadata: metadata, Paused: req.Paused,
+		Key:         r.hasher.commandKey(domainPut, req.SKU, req.Key),
+		SKU:         allocator.SKU(req.SKU),
+		Policy:      policy,
+		HasOnHand:   req.OnHand != nil,
+		IfNoneMatch: req.IfNoneMatch,
+		IfMatch:     req.IfMatch,
+		Metadata:    metadata,
+		Paused:      req.Paused,
 	}
 	if req.OnHand != nil {
 		cmd.OnHand = allocator.Quantity(*req.OnHand)
@@ -239,7 +245,9 @@ func (r *skuOps) restockCommand(sku, key string, req *api.RestockRequest) *alloc
 
 // CheckRestocked reports for each line of a goods receipt whether its SKU was already restocked with reference as
 // the idempotency key, and whether that restock had the same quantity.
-func (r *skuOps) Delivered(ctx context.Context, reference string, lines []allocator.Line) (restocked, sameQuantity []bool, err error) {
+func (r *skuOps) Delivered(
+	ctx context.Context, reference string, lines []allocator.Line,
+) (restocked, sameQuantity []bool, err error) {
 	restocked, sameQuantity = make([]bool, len(lines)), make([]bool, len(lines))
 	skuAt := func(i int) allocator.SKU { return lines[i].SKU }
 	err = r.queryAnchors(ctx, len(lines), skuAt, func(ctx context.Context, request shardrpc.ExistRequest, indexes []int) error {
@@ -362,5 +370,7 @@ func (r *skuOps) Buyer(ctx context.Context, sku, buyerID string, reset bool) (b 
 	buyer := r.hasher.buyerHash(buyerID)
 	cmd := &allocator.CountBuyer{SKU: anchor.SKU, Buyer: buyer, Reset: reset, Group: anchor.Policy.Group}
 	res, err := r.propose(ctx, r.homeShardOf(buyerID, allocator.Key{}, buyer), cmd)
-	return api.Buyer{SKU: sku, BuyerID: buyerID, Counted: int64(res.Granted), MaxPerBuyer: int64(anchor.Policy.MaxPerBuyer)}, err
+	return api.Buyer{
+		SKU: sku, BuyerID: buyerID, Counted: int64(res.Granted), MaxPerBuyer: int64(anchor.Policy.MaxPerBuyer),
+	}, err
 }

@@ -194,7 +194,9 @@ func (s *Stock) SKU() api.SKU {
 		v.Available = s.bundleAvailable
 	}
 	for _, l := range a.Loans {
-		v.Borrowed = append(v.Borrowed, api.Borrowed{From: string(l.Home), Quantity: int64(l.Units), BackAt: api.Time(l.At)})
+		v.Borrowed = append(v.Borrowed, api.Borrowed{
+			From: string(l.Home), Quantity: int64(l.Units), BackAt: api.Time(l.At),
+		})
 	}
 	for i := range s.Cut {
 		v.Waiting += int64(s.Cut[i].Waiting)

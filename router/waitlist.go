@@ -17,7 +17,9 @@ const defaultOfferTTL = allocator.Millis(24 * 3600 * 1000)
 // JoinWaitlist adds a buyer to the waitlist of a SKU. The result is a reservation that holds no units until some
 // are offered. If units are available, it reserves them immediately. It can be rejected like ReserveAsync, and with
 // CodeWaitlistFull.
-func (r *reservationOps) Wait(ctx context.Context, key string, req *api.WaitlistRequest) (res allocator.Result, err error) {
+func (r *reservationOps) Wait(
+	ctx context.Context, key string, req *api.WaitlistRequest,
+) (res allocator.Result, err error) {
 	if err := r.requireFormat4(); err != nil {
 		return res, err
 	}

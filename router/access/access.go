@@ -151,7 +151,9 @@ func (t *Token) Charge(n int) {
 func (t *Token) For(sku string) bool { return strings.HasPrefix(sku, t.SKUPrefix) }
 
 // rolesByPrivilege lists the roles in ascending order. Each role includes the permissions of those before it.
-var rolesByPrivilege = []clusterconfig.Role{clusterconfig.RoleRead, clusterconfig.RoleSell, clusterconfig.RoleStock, clusterconfig.RoleAdmin}
+var rolesByPrivilege = []clusterconfig.Role{
+	clusterconfig.RoleRead, clusterconfig.RoleSell, clusterconfig.RoleStock, clusterconfig.RoleAdmin,
+}
 
 // HasRole reports whether the token has the given role or a more privileged one.
 func (t *Token) Has(role clusterconfig.Role) bool {

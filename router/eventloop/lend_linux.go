@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lendToNetHTTP lets net/http serve the request at the start of data. net/http gets the connection for this request only; then
-// the loop continues.
+// lendToNetHTTP lets net/http serve the request at the start of data. net/http gets the connection for this request
+// only; then the loop continues.
 func (c *conn) lendToNetHTTP(data []byte, head requestHead) {
 	l := c.loop
 	delete(l.conns, int32(c.socket.fd))

@@ -108,8 +108,8 @@ func (l *loop) nextSweep() time.Time {
 	return l.sweepAt
 }
 
-// runTasks runs tasks. It builds all responses before it writes any, for the same reason as handleEvents. A panic of a
-// handler closes its connection, as in net/http.
+// runTasks runs a batch of posted tasks. It builds all responses before it writes any, for the same reason as
+// handleEvents. A panic of a handler closes its connection, as in net/http.
 func (l *loop) runTasks(tasks []task) {
 	for _, t := range tasks {
 		if t.conn != nil && !l.callRecovering(t.do) {

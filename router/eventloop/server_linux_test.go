@@ -92,7 +92,7 @@ func newHTTPServer(h http.Handler) *http.Server {
 	}
 }
 
-// send writes pieces one after the other.
+// send writes each piece to the connection with a separate call.
 func send(t testing.TB, c net.Conn, pieces ...string) {
 	t.Helper()
 	for _, piece := range pieces {

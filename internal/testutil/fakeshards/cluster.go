@@ -419,7 +419,9 @@ func (n *node) Open(_ context.Context, r shardrpc.OpenRequest) (a shardrpc.OpenA
 	return a, nil
 }
 
-func (n *node) Events(_ context.Context, r shardrpc.EventsRequest, visit func([]byte) error) (a shardrpc.EventsAnswer, err error) {
+func (n *node) Events(
+	_ context.Context, r shardrpc.EventsRequest, visit func([]byte) error,
+) (a shardrpc.EventsAnswer, err error) {
 	n.cluster.Mu.Lock()
 	var pages [][]byte
 	if r.From == (events.Position{}) {
