@@ -266,26 +266,70 @@ func (u *upload) insist(rows []int) error {
 	}
 }
 
-// post sends rows once, and notes their results in the terms of the file.
+// post sends rows once, and records their results with the line numbers and column headings of the file.
 func (u *upload) post(ctx context.Context, query map[string]string, rows []int) error {
 	var body []byte
 	for _, i := range rows {
 		body = u.File.Rows[i].Finished(body, u.Count)
 	}
-	answer, err := u.client.Stream(ctx, admin.Request{
-		Method: http.MethodPost, Path: "/v1/skus/import", Query: query, Header: map[string]string{"Content-Type": "application/x-ndjson"}, Body: bytes.NewReader(body),
-	})
-	if err != nil {
+	results, err := u.postLines(ctx, query, body, len(rows))
+	var ambiguous []int // These are indexes into rows and results.
+	for n, result := range results {
+		u.results[rows[n]] = u.Adopt(rows[n], result, false)
+		if u.IsAmbiguous(rows[n], result) {
+			ambiguous = append(ambiguous, n)
+		}
+	}
+	if err != nil || len(ambiguous) == 0 {
 		return err
 	}
-	defer func() { _ = answer.Close() }()
-	lines := json.NewDecoder(answer)
-	for _, i := range rows {
-		var r api.ImportResult
-		if err := lines.Decode(&r); err != nil {
-			return fmt.Errorf("cannot read the response: %w", err)
+	skus := make([]string, len(ambiguous))
+	for k, n := range ambiguous {
+		skus[k] = u.File.Rows[rows[n]].SKU
+	}
+	missing := u.missingSKUs(ctx, skus)
+	for k, n := range ambiguous {
+		if missing[skus[k]] {
+			u.results[rows[n]] = u.Adopt(rows[n], results[n], true)
 		}
-		u.results[i] = u.Adopt(i, r)
 	}
 	return nil
+}
+
+// missingSKUs returns the set of the given SKUs that do not exist. It uses a dry run of an import, because every release
+// that imports counts supports that request. The set only selects the message for rows that are rejected anyway, so a
+// failed lookup is not an error and leaves the set incomplete.
+func (u *upload) missingSKUs(ctx context.Context, skus []string) map[string]bool {
+	var body []byte
+	for _, sku := range skus {
+		name, _ := json.Marshal(sku) // A string can always be encoded.
+		body = fmt.Appendf(body, `{"sku":%s,"on_hand":0}`+"\n", name)
+	}
+	results, _ := u.postLines(ctx, map[string]string{"dry_run": "1"}, body, len(skus))
+	missing := make(map[string]bool)
+	for i, result := range results {
+		missing[skus[i]] = result.Problem == nil || result.Problem.Code != allocator.CodeSKUExists.String()
+	}
+	return missing
+}
+
+// postLines sends an import request with one JSON row per line, and reads count results. If the response breaks off,
+// it returns the results that have arrived together with the error.
+func (u *upload) postLines(ctx context.Context, query map[string]string, body []byte, count int) ([]api.ImportResult, error) {
+	response, err := u.client.Stream(ctx, admin.Request{
+		Method: http.MethodPost, Path: "/v1/skus/import", Query: query,
+		Header: map[string]string{"Content-Type": "application/x-ndjson"}, Body: bytes.NewReader(body),
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = response.Close() }()
+	lines := json.NewDecoder(response)
+	results := make([]api.ImportResult, count)
+	for i := range results {
+		if err := lines.Decode(&results[i]); err != nil {
+			return results[:i], fmt.Errorf("cannot read the response: %w", err)
+		}
+	}
+	return results, nil
 }

@@ -1,12 +1,10 @@
 package imports
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"net/http"
 	"slices"
-	"strings"
 
 	"stockade/allocator"
 	"stockade/raftfsm/format"
@@ -119,27 +117,6 @@ func (im *Import) Results() []api.ImportResult {
 func (im *Import) Unfit(row int) (api.ImportResult, bool) {
 	s := step{err: im.wrong(im.File.Rows[row])}
 	return im.result(row, &s), s.err != nil
-}
-
-// Adopt puts the result that a finished row had elsewhere into the terms of the file: its line, and its headings.
-func (im *Import) Adopt(row int, r api.ImportResult) api.ImportResult {
-	of := im.File.Rows[row]
-	if r.Problem != nil && r.Problem.Code == problems.Invalid {
-		errs := r.Problem.Errors
-		for i, e := range errs {
-			if own := of.Uncounted(); own != nil && strings.Contains(e.Detail, "columns=on_hand=available") {
-				errs[i] = *own
-			} else if e.Pointer != nil && *e.Pointer == "/on_hand" && of.Units == nil {
-				errs[i] = of.WithoutUnits()
-			}
-		}
-		return im.result(row, &step{err: &router.Invalid{Errors: of.Named(errs)}})
-	}
-	if r.Line = of.Lines[0]; r.Outcome == "" && r.Problem != nil { // a node of the first release has answered
-		r.Outcome = api.ImportRefused
-	}
-	r.Outcome = cmp.Or(r.Outcome, api.ImportCreated)
-	return r
 }
 
 func (im *Import) result(i int, s *step) api.ImportResult {
