@@ -23,60 +23,60 @@ import (
 // was refused. The route says what is compared before and after it, so that no handler logs by itself. Who may not do
 // what he asks for leaves a line too, once an hour.
 
-// observed is what the log, the metrics, the history and a trace are told of a request when it has been answered, beside
+// requestRecord is what the log, the metrics, the history and a trace are told of a request when it has been answered, beside
 // the request itself.
-type observed struct {
-	began    time.Time
-	span     *trace.Span         // nil: it is not traced
-	panicked bool                // and nobody knows who still holds the call
-	wanted   *api.ReserveRequest // nil: it is no reservation, or can't be read
+type requestRecord struct {
+	startedAt      time.Time
+	span           *trace.Span         // nil: it is not traced
+	panicked       bool                // and nobody knows who still holds the call
+	reserveRequest *api.ReserveRequest // nil: it is no reservation, or can't be read
 
-	before, after any // what route.state gave; nil: nothing was there
-	detail        any // set by the handler: what before and after don't tell
+	stateBefore, stateAfter any // what route.readState gave; nil: nothing was there
+	auditDetail             any // set by the handler: what before and after don't tell
 }
 
-// observe makes a change, and reads what it is about before and after it.
-func (c *call) observe(change func() error) error {
-	c.seen.before = c.look()
+// recordStateAround makes a change, and reads what it is about before and after it.
+func (c *call) recordStateAround(change func() error) error {
+	c.record.stateBefore = c.readAuditState()
 	err := change()
 	if err == nil {
-		c.seen.after = c.look()
+		c.record.stateAfter = c.readAuditState()
 	}
 	return err
 }
 
-// look gives nil if nothing is there, and if it can't be read in time: the change matters more.
-func (c *call) look() any {
-	ctx, cancel := context.WithTimeout(c.ctx, readBack)
+// readAuditState gives nil if nothing is there, and if it can't be read in time: the change matters more.
+func (c *call) readAuditState() any {
+	ctx, cancel := context.WithTimeout(c.ctx, readBackTimeout)
 	defer cancel()
-	if state, err := c.route.state(ctx, c); err == nil {
+	if state, err := c.route.readState(ctx, c); err == nil {
 		return state
 	}
 	return nil
 }
 
-// audit logs a request that has been answered, if it is one to log.
-func (c *call) audit() {
+// logForAudit logs a request that has been answered, if it is one to log.
+func (c *call) logForAudit() {
 	if c.status == http.StatusUnauthorized || c.status == http.StatusForbidden {
-		if c.strangers.First(c.from() + " " + c.who()) {
-			c.log("request denied; further denials for this client are counted but not logged")
+		if c.deniedClients.First(c.clientAddress() + " " + c.clientName()) {
+			c.logRequest("request denied; further denials for this client are counted but not logged")
 		}
 		return
 	}
-	if c.route == nil || c.route.role != admin && c.route.role != stock || c.status/100 == 4 {
+	if c.route == nil || c.route.role != roleAdmin && c.route.role != roleStock || c.status/100 == 4 {
 		return
 	}
-	before, after := differences(c.seen.before, c.seen.after)
-	_, ofSKU := c.seen.after.(skuState)
-	_, ofSales := c.seen.after.(salesState)
-	if c.changes() && !((ofSKU || ofSales) && before == nil && after == nil && c.seen.detail == nil) {
-		c.note(before, after)
+	before, after := differingFields(c.record.stateBefore, c.record.stateAfter)
+	_, isSKU := c.record.stateAfter.(skuState)
+	_, isSales := c.record.stateAfter.(salesState)
+	if c.belongsInAuditLog() && !((isSKU || isSales) && before == nil && after == nil && c.record.auditDetail == nil) {
+		c.appendToAuditLog(before, after)
 	}
-	c.log("administration", attribute("before", before), attribute("after", after), attribute("detail", c.seen.detail))
+	c.logRequest("administration", jsonLogAttr("before", before), jsonLogAttr("after", after), jsonLogAttr("detail", c.record.auditDetail))
 }
 
-// mostNamed is how many SKUs the log and the diary name of those that a request has changed at once.
-const mostNamed = 100
+// maxLoggedSKUs is how many SKUs the log and the diary name of those that a request has changed at once.
+const maxLoggedSKUs = 100
 
 // changedSKUs are part of the detail of such a request. history.Note finds them there.
 type changedSKUs struct {
@@ -85,42 +85,42 @@ type changedSKUs struct {
 }
 
 func (s *changedSKUs) add(sku string) {
-	if len(s.SKUs) < mostNamed {
+	if len(s.SKUs) < maxLoggedSKUs {
 		s.SKUs = append(s.SKUs, sku)
 	} else {
 		s.More++
 	}
 }
 
-// changes reports whether the request has changed something, or may have: without a known outcome. Who takes a backup is
+// belongsInAuditLog reports whether the request has changed something, or may have: without a known outcome. Who takes a backup is
 // remembered too.
-func (c *call) changes() bool {
-	done := c.status/100 == 2 || c.status == http.StatusGatewayTimeout
-	if l, ok := c.seen.detail.(*importLog); ok && len(l.SKUs) == 0 {
+func (c *call) belongsInAuditLog() bool {
+	mayBeApplied := c.status/100 == 2 || c.status == http.StatusGatewayTimeout
+	if l, ok := c.record.auditDetail.(*importAuditDetail); ok && len(l.SKUs) == 0 {
 		return false
 	}
-	if l, ok := c.seen.detail.(*bulkLog); ok && len(l.SKUs) == 0 {
+	if l, ok := c.record.auditDetail.(*bulkAuditDetail); ok && len(l.SKUs) == 0 {
 		return false
 	}
-	return done && (c.route.method != http.MethodGet || c.route.op == opBackup) && !c.yes("dry_run")
+	return mayBeApplied && (c.route.method != http.MethodGet || c.route.op == opBackup) && !c.boolParam("dry_run")
 }
 
-// log writes a line about the request.
-func (c *call) log(message string, more ...slog.Attr) {
+// logRequest writes a line about the request.
+func (c *call) logRequest(message string, attrs ...slog.Attr) {
 	var target []any
 	if c.route != nil {
-		for i, name := range c.route.params {
-			target = append(target, slog.String(name, c.args[i]))
+		for i, name := range c.route.pathParams {
+			target = append(target, slog.String(name, c.pathArgs[i]))
 		}
 	}
 	c.Log.LogAttrs(context.Background(), slog.LevelInfo, message, append([]slog.Attr{
-		slog.String("operation", c.op()), slog.Group("target", target...), slog.String("who", c.who()), slog.String("from", c.from()),
+		slog.String("operation", c.operationName()), slog.Group("target", target...), slog.String("who", c.clientName()), slog.String("from", c.clientAddress()),
 		slog.String("request_id", c.requestID()), slog.String("code", c.code),
-	}, more...)...)
+	}, attrs...)...)
 }
 
-// who names the sender: by the token or, without one, by the certificate.
-func (c *call) who() string {
+// clientName names the sender: by the token or, without one, by the certificate.
+func (c *call) clientName() string {
 	token := c.token
 	if token == nil && c.Access != nil { // it was not needed
 		token = c.Access.Find(c.head.Header.Only(headerAuthorization))
@@ -128,32 +128,32 @@ func (c *call) who() string {
 	switch {
 	case token != nil:
 		return "token " + token.Name
-	case c.certified():
+	case c.hasClusterCertificate():
 		return "certificate " + c.head.TLS.VerifiedChains[0][0].Subject.CommonName
 	}
 	return "unknown"
 }
 
-// from is the address that the request came from.
-func (c *call) from() string {
+// clientAddress is the address that the request came from.
+func (c *call) clientAddress() string {
 	host, _, _ := net.SplitHostPort(c.head.RemoteAddr)
 	return cmp.Or(host, c.head.RemoteAddr)
 }
 
-// attribute is a document as a part of a line; without one there is none.
-func attribute(name string, document any) slog.Attr {
+// jsonLogAttr is a document as a part of a line; without one there is none.
+func jsonLogAttr(name string, document any) slog.Attr {
 	if document == nil {
 		return slog.Attr{} // which is left out
 	}
-	return slog.Any(name, json.RawMessage(appendDocument(nil, document)))
+	return slog.Any(name, json.RawMessage(appendJSON(nil, document)))
 }
 
-// differences gives the fields in which two documents differ. If one is missing, they are all of the other.
-func differences(before, after any) (was, is any) {
+// differingFields gives the fields in which two documents differ. If one is missing, they are all of the other.
+func differingFields(before, after any) (oldFields, newFields any) {
 	var fields [2]map[string]json.RawMessage
 	for i, document := range []any{before, after} {
 		if document != nil {
-			_ = json.Unmarshal(appendDocument(nil, document), &fields[i]) // it is an object
+			_ = json.Unmarshal(appendJSON(nil, document), &fields[i]) // it is an object
 		}
 	}
 	for name, value := range fields[0] {
@@ -162,11 +162,11 @@ func differences(before, after any) (was, is any) {
 			delete(fields[1], name)
 		}
 	}
-	return sorted(fields[0]), sorted(fields[1])
+	return sortedJSONObject(fields[0]), sortedJSONObject(fields[1])
 }
 
-// sorted is an object with its fields by name, so that lines can be compared; nil: it has none.
-func sorted(fields map[string]json.RawMessage) any {
+// sortedJSONObject is an object with its fields by name, so that lines can be compared; nil: it has none.
+func sortedJSONObject(fields map[string]json.RawMessage) any {
 	if len(fields) == 0 {
 		return nil
 	}
@@ -188,7 +188,7 @@ type skuState struct {
 }
 
 func stateOfSKU(ctx context.Context, c *call) (any, error) {
-	at, err := c.Router.AtAnchor(ctx, c.args[0])
+	at, err := c.Router.AtAnchor(ctx, c.pathArgs[0])
 	p := &at.Policy
 	components, metadata := router.Described(&at)
 	return skuState{
@@ -198,25 +198,25 @@ func stateOfSKU(ctx context.Context, c *call) (any, error) {
 }
 
 func stateOfBuyer(ctx context.Context, c *call) (any, error) {
-	return c.Router.Buyer(ctx, c.args[0], c.args[1], false)
+	return c.Router.Buyer(ctx, c.pathArgs[0], c.pathArgs[1], false)
 }
 
 func stateOfReservation(ctx context.Context, c *call) (any, error) {
-	r, err := c.Router.Reservation(ctx, c.args[1])
-	return router.Document(c.ids, &r), err
+	r, err := c.Router.Reservation(ctx, c.pathArgs[1])
+	return router.Document(c.idCodec, &r), err
 }
 
 func stateOfToken(_ context.Context, c *call) (any, error) {
-	all := c.Router.Agreed().Tokens
-	i := slices.IndexFunc(all, func(t clusterconfig.Token) bool { return t.Name == c.args[0] })
+	tokens := c.Router.Agreed().Tokens
+	i := slices.IndexFunc(tokens, func(t clusterconfig.Token) bool { return t.Name == c.pathArgs[0] })
 	if i < 0 {
 		return nil, nil
 	}
-	return tokenDocument(&all[i]), nil
+	return toAPIToken(&tokens[i]), nil
 }
 
 func stateOfNode(_ context.Context, c *call) (any, error) {
-	m, ok := c.Router.Agreed().Member(shardrpc.NodeID(c.args[0]))
+	m, ok := c.Router.Agreed().Member(shardrpc.NodeID(c.pathArgs[0]))
 	if !ok {
 		return nil, nil
 	}
@@ -233,7 +233,7 @@ func stateOfFormat(_ context.Context, c *call) (any, error) {
 
 func stateOfShard(_ context.Context, c *call) (any, error) {
 	hosts := c.Router.Agreed().Hosts
-	shard, _ := strconv.Atoi(c.args[0]) // it is a number, but there may be no such shard
+	shard, _ := strconv.Atoi(c.pathArgs[0]) // it is a number, but there may be no such shard
 	if shard >= len(hosts) {
 		return nil, nil
 	}

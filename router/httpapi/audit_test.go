@@ -9,11 +9,11 @@ import (
 	"stockade/router/access"
 )
 
-// TestWhoDidWhat: the log has one line for each thing that an administrator did: who, what, and what is different since.
-func TestWhoDidWhat(t *testing.T) {
-	h, headers := withTokens(t)
+// TestAdminRequestsAreLogged: the log has one line for each thing that an administrator did: who, what, and what is different since.
+func TestAdminRequestsAreLogged(t *testing.T) {
+	h, headers := newHarnessWithTokens(t)
 	key := "Idempotency-Key: k"
-	held := h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":1,"buyer_id":"anna"}`, headers["boss"], key).reservation(http.StatusCreated).ID
+	held := h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":1,"buyer_id":"anna"}`, headers["boss"], key).wantReservation(http.StatusCreated).ID
 	secret, _ := access.NewSecret("new")
 	for _, row := range []struct{ method, path, body, want string }{
 		{"GET", "/v1/skus/demo", "", ""},
@@ -37,13 +37,13 @@ func TestWhoDidWhat(t *testing.T) {
 		{"GET", "/debug/pprof/cmdline", "", `operation=pprof who="token boss"`},
 	} {
 		h.log.Reset()
-		with := []string{headers["boss"], "Request-Id: r-1"}
+		requestHeaders := []string{headers["boss"], "Request-Id: r-1"}
 		if strings.HasSuffix(row.path, "/import") {
-			with = append(with, "Content-Type: "+linesType)
+			requestHeaders = append(requestHeaders, "Content-Type: "+ndjsonType)
 		} else if row.method != "GET" {
-			with = append(with, key)
+			requestHeaders = append(requestHeaders, key)
 		}
-		a := h.do(row.method, row.path, row.body, with...)
+		a := h.do(row.method, row.path, row.body, requestHeaders...)
 		line := strings.NewReplacer(`\"`, `'`, `"{`, `{`, `}"`, `}`).Replace(h.log.String())
 		lines := strings.Count(line, "\n")
 		if want := min(1, len(row.want)); lines != want || !strings.Contains(line, row.want) {
@@ -55,19 +55,19 @@ func TestWhoDidWhat(t *testing.T) {
 	}
 	h.log.Reset()
 	for range 3 {
-		h.do("POST", "/v1/skus/demo/pause", "", "Authorization: Bearer "+secret).problem(http.StatusUnauthorized, "unauthorized")
-		h.do("POST", "/v1/skus/demo/pause", "", headers["seller"]).problem(http.StatusForbidden, "forbidden")
+		h.do("POST", "/v1/skus/demo/pause", "", "Authorization: Bearer "+secret).wantProblem(http.StatusUnauthorized, "unauthorized")
+		h.do("POST", "/v1/skus/demo/pause", "", headers["seller"]).wantProblem(http.StatusForbidden, "forbidden")
 	}
 	if log := h.log.String(); strings.Count(log, "\n") != 2 || !strings.Contains(log, `who=unknown from=192.0.2.1`) || !strings.Contains(log, `who="token seller"`) || strings.Contains(log, secret) {
 		t.Errorf("refused requests:\n%s", log)
 	}
 }
 
-// TestChangesHaveAState: a route that changes something says what to compare, or the log would not tell. What is erased stays
+// TestAdminWriteRoutesReadAuditState: a route that changes something says what to compare, or the log would not tell. What is erased stays
 // out of it.
-func TestChangesHaveAState(t *testing.T) {
-	for _, r := range opsRoutes {
-		if changes := r.role == admin && r.method != http.MethodGet && r.handle != nil; changes && r.state == nil && !slices.Contains([]string{opImport, opBulk, "undo_change", "erase_buyer", "set_returns_for"}, r.op) {
+func TestAdminWriteRoutesReadAuditState(t *testing.T) {
+	for _, r := range adminRoutes {
+		if changes := r.role == roleAdmin && r.method != http.MethodGet && r.handle != nil; changes && r.readState == nil && !slices.Contains([]string{opImport, opBulk, "undo_change", "erase_buyer", "set_returns_for"}, r.op) {
 			t.Errorf("%s has no state", r.op)
 		}
 	}

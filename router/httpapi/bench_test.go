@@ -20,29 +20,29 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// nobody is a response writer that keeps nothing.
-type nobody struct{ header http.Header }
+// discardResponseWriter is a response writer that keeps nothing.
+type discardResponseWriter struct{ header http.Header }
 
-func (n *nobody) Header() http.Header         { return n.header }
-func (n *nobody) Write(b []byte) (int, error) { return len(b), nil }
-func (n *nobody) WriteHeader(int)             {}
+func (n *discardResponseWriter) Header() http.Header         { return n.header }
+func (n *discardResponseWriter) Write(b []byte) (int, error) { return len(b), nil }
+func (n *discardResponseWriter) WriteHeader(int)             {}
 
-// instant is a node that leads the only shard, and gives every command the same result at once.
-type instant struct {
+// instantNode is a node that leads the only shard, and gives every command the same result at once.
+type instantNode struct {
 	shardrpc.Node
 	result []byte
 }
 
-func (n instant) Propose(p *shardrpc.Proposal) {
+func (n instantNode) Propose(p *shardrpc.Proposal) {
 	p.Done(shardrpc.Response{Outcome: shardrpc.Applied, Result: n.result})
 }
 
-func (instant) Status(context.Context) (shardrpc.Status, error) {
+func (instantNode) Status(context.Context) (shardrpc.Status, error) {
 	return shardrpc.Status{Node: "n1", Shards: []shardrpc.ShardStatus{{Leader: "n1", Ready: true, Term: 1}}}, nil
 }
 
-// before gives the selling API before a node that leads all shards.
-func before(b *testing.B, node shardrpc.Node, shards int, levels func(*shardrpc.Directory) *levels.Table, control *access.Control) http.Handler {
+// newBenchmarkHandler gives the selling API before a node that leads all shards.
+func newBenchmarkHandler(b *testing.B, node shardrpc.Node, shards int, levels func(*shardrpc.Directory) *levels.Table, control *access.Control) http.Handler {
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: shards})
 	directory.SetMember("n1", node)
 	dispatcher := shardrpc.NewDispatcher(shardrpc.DispatcherConfig{Directory: directory})
@@ -55,10 +55,10 @@ func before(b *testing.B, node shardrpc.Node, shards int, levels func(*shardrpc.
 
 func noLevels(*shardrpc.Directory) *levels.Table { return nil }
 
-// hammer sends the same request again and again.
-func hammer(b *testing.B, data http.Handler, path, text string, headers ...string) {
+// benchmarkRequest sends the same request again and again.
+func benchmarkRequest(b *testing.B, data http.Handler, path, text string, headers ...string) {
 	r := newRequest(http.MethodPost, path, text, headers...)
-	body, w := strings.NewReader(""), &nobody{header: make(http.Header)}
+	body, w := strings.NewReader(""), &discardResponseWriter{header: make(http.Header)}
 	b.ReportAllocs()
 	for b.Loop() {
 		body.Reset(text)
@@ -68,9 +68,9 @@ func hammer(b *testing.B, data http.Handler, path, text string, headers ...strin
 	}
 }
 
-// loopRequest returns a function that serves a request as an event loop does, and returns the status. The shard must
+// newLoopRequestFunc returns a function that serves a request as an event loop does, and returns the status. The shard must
 // respond at once.
-func loopRequest(data http.Handler, path, text string, headers ...string) func() int {
+func newLoopRequestFunc(data http.Handler, path, text string, headers ...string) func() int {
 	var respond func()
 	x := &eventloop.Exchange{Finish: func(f func()) { respond = f }}
 	x.Request.CopyFrom(newRequest(http.MethodPost, path, text, headers...))
@@ -89,17 +89,17 @@ func BenchmarkHandleReserve(b *testing.B) {
 	secret, hash := access.NewSecret("shop")
 	cluster := &clusterconfig.Cluster{Tokens: []clusterconfig.Token{{Name: "shop", Role: clusterconfig.RoleSell, Hash: hash}}}
 	tokens := access.New(func() *clusterconfig.Cluster { return cluster }, true)
-	reserved := instant{result: allocator.Result{Reservation: aReservation}.AppendTo(nil)}
-	soldOut := instant{result: allocator.Result{Code: allocator.CodeInsufficientStock, SKU: "demo", Requested: 1}.AppendTo(nil)}
+	reserved := instantNode{result: allocator.Result{Reservation: sampleReservation}.AppendTo(nil)}
+	soldOut := instantNode{result: allocator.Result{Code: allocator.CodeInsufficientStock, SKU: "demo", Requested: 1}.AppendTo(nil)}
 	for _, row := range []struct {
 		name, token string
-		node        instant
+		node        instantNode
 		access      *access.Control
 	}{
 		{"open", "", reserved, nil}, {"token", secret, reserved, tokens}, {"bad token", secret + "A", reserved, tokens}, {"sold out", "", soldOut, nil},
 	} {
 		b.Run(row.name, func(b *testing.B) {
-			request := loopRequest(before(b, row.node, 1, noLevels, row.access), "/v1/reservations", oneDemo,
+			request := newLoopRequestFunc(newBenchmarkHandler(b, row.node, 1, noLevels, row.access), "/v1/reservations", reserveOneDemo,
 				"Idempotency-Key: 0190a1b2-0000-7000-8000-000000000000", "Authorization: Bearer "+row.token)
 			b.ReportAllocs()
 			for b.Loop() {
@@ -111,15 +111,17 @@ func BenchmarkHandleReserve(b *testing.B) {
 
 // BenchmarkHandleBatch does the same with batches of 1,000.
 func BenchmarkHandleBatch(b *testing.B) {
-	data := before(b, instant{result: allocator.Result{Reservation: aReservation}.AppendTo(nil)}, 1, noLevels, nil)
+	data := newBenchmarkHandler(b, instantNode{result: allocator.Result{Reservation: sampleReservation}.AppendTo(nil)}, 1, noLevels, nil)
 	for _, row := range []struct{ name, path, field, item string }{
 		{"reservations", "/v1/reservations/batch", "reservations", `{"idempotency_key":"0190a1b2-0000-7000-8000-00000000%04d","sku":"demo","quantity":1,"buyer_id":"buyer-123456"}`},
-		{"actions", "/v1/actions/batch", "actions", `{"op":"return","id":"` + someMark.Format(allocator.ReservationID{Seq: 1}) + `","idempotency_key":"%04d"}`},
+		{"actions", "/v1/actions/batch", "actions", `{"op":"return","id":"` + testIDCodec.Format(allocator.ReservationID{Seq: 1}) + `","idempotency_key":"%04d"}`},
 	} {
 		items := make([]string, 1000)
 		for i := range items {
 			items[i] = fmt.Sprintf(row.item, i)
 		}
-		b.Run(row.name, func(b *testing.B) { hammer(b, data, row.path, `{"`+row.field+`":[`+strings.Join(items, ",")+`]}`) })
+		b.Run(row.name, func(b *testing.B) {
+			benchmarkRequest(b, data, row.path, `{"`+row.field+`":[`+strings.Join(items, ",")+`]}`)
+		})
 	}
 }

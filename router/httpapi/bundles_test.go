@@ -6,21 +6,21 @@ import (
 	"testing"
 )
 
-// TestForeignComponents: who may sell some SKUs only can't sell others as parts of these.
-func TestForeignComponents(t *testing.T) {
-	h, headers := withTokens(t)
+// TestRestrictedTokenCannotUseOtherComponents: who may sell some SKUs only can't sell others as parts of these.
+func TestRestrictedTokenCannotUseOtherComponents(t *testing.T) {
+	h, headers := newHarnessWithTokens(t)
 	for _, method := range []string{"PUT", "PATCH"} {
-		h.do(method, "/v1/skus/demo", `{"components":[{"sku":"x","quantity":1}]}`, headers["own"]).want(http.StatusForbidden)
+		h.do(method, "/v1/skus/demo", `{"components":[{"sku":"x","quantity":1}]}`, headers["own"]).wantStatus(http.StatusForbidden)
 	}
 	h.upgrade()
-	h.do("PUT", "/v1/skus/x:set", `{"components":[{"sku":"demo","quantity":1}]}`, headers["boss"]).want(http.StatusCreated)
-	h.do("PUT", "/v1/skus/x:one", `{"on_hand":1}`, headers["boss"]).want(http.StatusCreated)
-	own := h.do("POST", "/v1/reservations", `{"sku":"x:one","quantity":1}`, headers["other"]).reservation(http.StatusCreated).ID
+	h.do("PUT", "/v1/skus/x:set", `{"components":[{"sku":"demo","quantity":1}]}`, headers["boss"]).wantStatus(http.StatusCreated)
+	h.do("PUT", "/v1/skus/x:one", `{"on_hand":1}`, headers["boss"]).wantStatus(http.StatusCreated)
+	own := h.do("POST", "/v1/reservations", `{"sku":"x:one","quantity":1}`, headers["other"]).wantReservation(http.StatusCreated).ID
 	for path, body := range map[string]string{
 		"/v1/reservations":                    `{"sku":"x:set","quantity":1}`,
 		"/v1/reservations/" + own + "/change": `{"lines":[{"sku":"x:set","quantity":1}]}`,
 	} {
-		h.do("POST", path, body, headers["other"], "Idempotency-Key: k").problem(http.StatusForbidden, "forbidden")
+		h.do("POST", path, body, headers["other"], "Idempotency-Key: k").wantProblem(http.StatusForbidden, "forbidden")
 	}
 	if a := h.do("POST", "/v1/reservations/batch", `{"reservations":[{"sku":"x:set","quantity":1}]}`, headers["other"]); !strings.Contains(string(a.body), "forbidden") {
 		t.Errorf("in a batch: %s", a.body)
@@ -30,29 +30,29 @@ func TestForeignComponents(t *testing.T) {
 	}
 }
 
-// TestComponentIsNotDeleted deletes a component when no other SKU consists of it any more.
-func TestComponentIsNotDeleted(t *testing.T) {
-	h := newGoods(t)
+// TestComponentCannotBeDeletedWhileInBundle deletes a component when no other SKU consists of it any more.
+func TestComponentCannotBeDeletedWhileInBundle(t *testing.T) {
+	h := newUpgradedHarness(t)
 	for _, sku := range []string{"lamp", "bulb"} {
-		h.put(sku, 9)
-		h.do("POST", "/v1/skus/"+sku+"/pause", "").want(http.StatusOK)
+		h.createSKU(sku, 9)
+		h.do("POST", "/v1/skus/"+sku+"/pause", "").wantStatus(http.StatusOK)
 	}
-	h.do("PUT", "/v1/skus/set", `{"components":[{"sku":"lamp","quantity":1},{"sku":"bulb","quantity":2}]}`).want(http.StatusCreated)
-	if p := h.do("DELETE", "/v1/skus/bulb", "").problem(http.StatusConflict, "sku-is-component"); !strings.Contains(p.Detail, "SKU set") {
+	h.do("PUT", "/v1/skus/set", `{"components":[{"sku":"lamp","quantity":1},{"sku":"bulb","quantity":2}]}`).wantStatus(http.StatusCreated)
+	if p := h.do("DELETE", "/v1/skus/bulb", "").wantProblem(http.StatusConflict, "sku-is-component"); !strings.Contains(p.Detail, "SKU set") {
 		t.Error(p.Detail)
 	}
-	h.do("PATCH", "/v1/skus/set", `{"components":[{"sku":"lamp","quantity":1}]}`).want(http.StatusOK)
-	h.do("DELETE", "/v1/skus/bulb", "").want(http.StatusNoContent)
-	h.do("POST", "/v1/skus/set/pause", "").want(http.StatusOK)
-	h.do("DELETE", "/v1/skus/set", "").want(http.StatusNoContent)
-	h.do("DELETE", "/v1/skus/lamp", "").want(http.StatusNoContent)
+	h.do("PATCH", "/v1/skus/set", `{"components":[{"sku":"lamp","quantity":1}]}`).wantStatus(http.StatusOK)
+	h.do("DELETE", "/v1/skus/bulb", "").wantStatus(http.StatusNoContent)
+	h.do("POST", "/v1/skus/set/pause", "").wantStatus(http.StatusOK)
+	h.do("DELETE", "/v1/skus/set", "").wantStatus(http.StatusNoContent)
+	h.do("DELETE", "/v1/skus/lamp", "").wantStatus(http.StatusNoContent)
 }
 
 // TestBundles sells a SKU with components: answers have what is held.
 func TestBundles(t *testing.T) {
-	h := newGoods(t)
-	h.do("PUT", "/v1/skus/lamp", `{"on_hand":9}`).want(http.StatusCreated)
-	h.do("PUT", "/v1/skus/bundle", `{"components":[{"sku":"lamp","quantity":2}],"metadata":{"a":1}}`).want(http.StatusCreated)
+	h := newUpgradedHarness(t)
+	h.do("PUT", "/v1/skus/lamp", `{"on_hand":9}`).wantStatus(http.StatusCreated)
+	h.do("PUT", "/v1/skus/bundle", `{"components":[{"sku":"lamp","quantity":2}],"metadata":{"a":1}}`).wantStatus(http.StatusCreated)
 	const held = `"lines":[{"sku":"lamp","quantity":2}]`
 	for _, step := range []struct{ path, body, key string }{
 		{"/v1/reservations", `{"sku":"bundle","quantity":1}`, "k"},
@@ -68,18 +68,18 @@ func TestBundles(t *testing.T) {
 			t.Errorf("%s %s: %s", step.path, step.body, a.body)
 		}
 	}
-	if a := h.do("GET", "/v1/skus/bundle", "").want(http.StatusOK); !strings.Contains(string(a.body), `"available":2,`) ||
+	if a := h.do("GET", "/v1/skus/bundle", "").wantStatus(http.StatusOK); !strings.Contains(string(a.body), `"available":2,`) ||
 		!strings.Contains(string(a.body), `"components":[{"sku":"lamp","quantity":2}],"metadata":{"a":1}`) {
 		t.Errorf("the SKU: %s", a.body)
 	}
-	h.do("PATCH", "/v1/skus/bundle", `{"components":[{"sku":"lamp","quantity":1}]}`).want(http.StatusOK)
+	h.do("PATCH", "/v1/skus/bundle", `{"components":[{"sku":"lamp","quantity":1}]}`).wantStatus(http.StatusOK)
 	for _, no := range []string{`{"max_per_buyer":1}`, `{"default_ttl_seconds":60}`, `{"late_confirm":"reject"}`, `{"watch":true}`} {
-		h.do("PATCH", "/v1/skus/bundle", no).want(http.StatusBadRequest)
+		h.do("PATCH", "/v1/skus/bundle", no).wantStatus(http.StatusBadRequest)
 	}
-	h.do("PATCH", "/v1/skus/bundle", `{"components":null}`).want(http.StatusConflict)
-	h.do("PATCH", "/v1/skus/bundle", `{"components":[]}`).want(http.StatusConflict)
-	h.do("POST", "/v1/skus/bundle/restock", `{"quantity":1}`, "Idempotency-Key: k").want(http.StatusConflict)
-	if a := h.do("GET", "/v1/skus/bundle/availability", "").want(http.StatusOK); !strings.Contains(string(a.body), `"available":5,`) {
+	h.do("PATCH", "/v1/skus/bundle", `{"components":null}`).wantStatus(http.StatusConflict)
+	h.do("PATCH", "/v1/skus/bundle", `{"components":[]}`).wantStatus(http.StatusConflict)
+	h.do("POST", "/v1/skus/bundle/restock", `{"quantity":1}`, "Idempotency-Key: k").wantStatus(http.StatusConflict)
+	if a := h.do("GET", "/v1/skus/bundle/availability", "").wantStatus(http.StatusOK); !strings.Contains(string(a.body), `"available":5,`) {
 		t.Errorf("its availability: %s", a.body)
 	}
 }

@@ -17,37 +17,39 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// showCluster is GET /v1/cluster.
-func showCluster(c *call) error {
+// getCluster is GET /v1/cluster.
+func getCluster(c *call) error {
 	v, err := c.Router.Cluster(c.ctx)
 	if err == nil {
 		v.Operations = c.Router.Operations(&v).Operations
 	}
-	return c.answer(v, err)
+	return c.writeJSONOrFail(v, err)
 }
 
-// showOperations is GET /v1/cluster/operations.
-func showOperations(c *call) error {
+// listClusterOperations is GET /v1/cluster/operations.
+func listClusterOperations(c *call) error {
 	v, err := c.Router.Cluster(c.ctx)
 	if err != nil {
 		return err
 	}
-	return c.answer(c.Router.Operations(&v), nil)
+	return c.writeJSONOrFail(c.Router.Operations(&v), nil)
 }
 
-// showRemoval is GET /v1/cluster/nodes/{node}/removal: what DELETE of the node would do.
-func showRemoval(c *call) error { return c.answer(c.Router.Removal(c.ctx, shardrpc.NodeID(c.args[0]))) }
+// previewNodeRemoval is GET /v1/cluster/nodes/{node}/removal: what DELETE of the node would do.
+func previewNodeRemoval(c *call) error {
+	return c.writeJSONOrFail(c.Router.Removal(c.ctx, shardrpc.NodeID(c.pathArgs[0])))
+}
 
-// changeNode gives the handler of a change that is about the node in the path.
-func changeNode(op clusterconfig.Op) func(*call) error {
-	return with(func(c *call, _ *struct{}) error {
-		return c.changeCluster(clusterconfig.Change{Op: op, Node: shardrpc.NodeID(c.args[0])})
+// nodeChangeHandler gives the handler of a change that is about the node in the path.
+func nodeChangeHandler(op clusterconfig.Op) func(*call) error {
+	return withBody(func(c *call, _ *struct{}) error {
+		return c.changeCluster(clusterconfig.Change{Op: op, Node: shardrpc.NodeID(c.pathArgs[0])})
 	})
 }
 
-// handoff is POST /v1/cluster/shards/{shard}/handoff.
-func handoff(c *call, _ *struct{}) error {
-	shard, _ := strconv.Atoi(c.args[0]) // it was checked
+// handOffShard is POST /v1/cluster/shards/{shard}/handoff.
+func handOffShard(c *call, _ *struct{}) error {
+	shard, _ := strconv.Atoi(c.pathArgs[0]) // it was checked
 	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.Handoff, Shard: shard, Node: shardrpc.NodeID(c.query.Get("to"))})
 }
 
@@ -65,16 +67,16 @@ func upgradeCluster(c *call, _ *struct{}) error {
 	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.Upgrade, Format: format.Version(diagnose.NewestFormat(&v))})
 }
 
-// setReturnsFor is PUT /v1/cluster/returns-for.
-func setReturnsFor(c *call, body *api.ReturnsForRequest) error {
-	done, err := c.Router.SetReturnsFor(c.ctx, time.Duration(body.Seconds)*time.Second, c.key, c.yes("dry_run"))
-	c.seen.detail = done
-	return c.answer(done, err)
+// setReturnWindow is PUT /v1/cluster/returns-for.
+func setReturnWindow(c *call, body *api.ReturnsForRequest) error {
+	result, err := c.Router.SetReturnsFor(c.ctx, time.Duration(body.Seconds)*time.Second, c.idempotencyKey, c.boolParam("dry_run"))
+	c.record.auditDetail = result
+	return c.writeJSONOrFail(result, err)
 }
 
 // changeCluster makes a change, and answers with what the cluster has to do then.
 func (c *call) changeCluster(change clusterconfig.Change) error {
-	change.Key = c.key
+	change.Key = c.idempotencyKey
 	err := c.Router.ChangeCluster(c.ctx, change)
 	if err != nil {
 		return err
@@ -83,66 +85,66 @@ func (c *call) changeCluster(change clusterconfig.Change) error {
 	if err != nil {
 		return err
 	}
-	c.document(http.StatusAccepted, c.Router.Operations(&v))
+	c.writeJSON(http.StatusAccepted, c.Router.Operations(&v))
 	return nil
 }
 
 // listTokens is GET /v1/cluster/tokens.
 func listTokens(c *call) error {
-	all := api.Tokens{Tokens: []api.Token{}}
+	list := api.Tokens{Tokens: []api.Token{}}
 	uses := c.History.Uses(c.ctx)
 	for _, t := range c.Router.Agreed().Tokens {
-		d, last := tokenDocument(&t), uses[access.Mark(&t)]
+		d, last := toAPIToken(&t), uses[access.Mark(&t)]
 		d.LastUsedAt, d.LastUsedFrom = api.Time(1000*last.At), last.From
-		all.Tokens = append(all.Tokens, d)
+		list.Tokens = append(list.Tokens, d)
 	}
-	return c.answer(all, nil)
+	return c.writeJSONOrFail(list, nil)
 }
 
-// tokenDocument shows a token without its hash.
-func tokenDocument(t *clusterconfig.Token) api.Token {
+// toAPIToken shows a token without its hash.
+func toAPIToken(t *clusterconfig.Token) api.Token {
 	return api.Token{Name: t.Name, Role: api.Role(t.Role), SKUPrefix: t.SKUPrefix, RequestsPerSecond: int64(t.Limit), ExpiresAt: api.Time(t.Ends)}
 }
 
 // putToken is PUT /v1/cluster/tokens/{token}.
 func putToken(c *call, body *api.PutTokenRequest) error {
-	if c.conditional() {
-		c.badHeader(headerIfMatch, "is not supported for API tokens, which have no versions")
-		return c.faults()
+	if c.hasIfMatch() {
+		c.addHeaderError(headerIfMatch, "is not supported for API tokens, which have no versions")
+		return c.validationError()
 	}
-	t := clusterconfig.Token{Name: c.args[0], Role: clusterconfig.Role(body.Role), SKUPrefix: body.SKUPrefix, Limit: int(body.RequestsPerSecond), Ends: int64(body.ExpiresAt)}
+	t := clusterconfig.Token{Name: c.pathArgs[0], Role: clusterconfig.Role(body.Role), SKUPrefix: body.SKUPrefix, Limit: int(body.RequestsPerSecond), Ends: int64(body.ExpiresAt)}
 	if t.Hash, _ = hex.DecodeString(body.SHA256); t.Hash != nil { // it was checked
-		c.seen.detail = map[string]bool{"new_secret": true}
+		c.record.auditDetail = map[string]bool{"new_secret": true}
 	}
 	op, status := clusterconfig.SetToken, http.StatusOK
 	if c.ifNoneMatch {
 		op = clusterconfig.NewToken
 	}
-	if !slices.ContainsFunc(c.Router.Agreed().Tokens, func(o clusterconfig.Token) bool { return o.Name == t.Name }) {
+	if !slices.ContainsFunc(c.Router.Agreed().Tokens, func(other clusterconfig.Token) bool { return other.Name == t.Name }) {
 		status = http.StatusCreated
 	}
-	if c.Access != nil && !c.Access.Required() && !c.certified() && t.Role != admin { // while a cluster turns secure, clients get theirs first
+	if c.Access != nil && !c.Access.Required() && !c.hasClusterCertificate() && t.Role != roleAdmin { // while a cluster turns secure, clients get theirs first
 		return &problems.Error{Code: problems.ChangeRefused, Detail: "authentication is still off, so this token would protect nothing: create a token with the role admin first"}
 	}
 	if err := c.changeToken(op, t); err != nil {
 		return err
 	}
-	c.document(status, tokenDocument(&t))
+	c.writeJSON(status, toAPIToken(&t))
 	return nil
 }
 
 // revokeToken is DELETE /v1/cluster/tokens/{token}.
 func revokeToken(c *call, _ *struct{}) error {
-	return c.noContent(c.changeToken(clusterconfig.RevokeToken, clusterconfig.Token{Name: c.args[0]}))
+	return c.writeNoContentOrFail(c.changeToken(clusterconfig.RevokeToken, clusterconfig.Token{Name: c.pathArgs[0]}))
 }
 
 func (c *call) changeToken(op clusterconfig.Op, t clusterconfig.Token) error {
-	if err := c.lasting(); err != nil {
+	if err := c.requireTLSIfAvailable(); err != nil {
 		return err
 	}
-	err := c.Router.ChangeCluster(c.ctx, clusterconfig.Change{Op: op, Token: t, Key: c.key})
-	if refused, ok := errors.AsType[*clusterconfig.RefusedError](err); ok && refused.Unknown {
-		return &problems.Error{Code: problems.NoToken, Detail: refused.Reason}
+	err := c.Router.ChangeCluster(c.ctx, clusterconfig.Change{Op: op, Token: t, Key: c.idempotencyKey})
+	if rejection, ok := errors.AsType[*clusterconfig.RefusedError](err); ok && rejection.Unknown {
+		return &problems.Error{Code: problems.NoToken, Detail: rejection.Reason}
 	}
 	return err
 }

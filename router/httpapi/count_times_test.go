@@ -15,9 +15,9 @@ import (
 // newCountHarness returns a harness whose shards compare times in milliseconds. It also returns a second in the recent
 // past, written without a fraction and without a time zone.
 func newCountHarness(t *testing.T) (h *harness, second string) {
-	h = newGoods(t)
+	h = newUpgradedHarness(t)
 	h.shards.Mu.Lock()
-	for shard := range allocator.ShardID(shards) {
+	for shard := range allocator.ShardID(shardCount) {
 		h.shards.Must(shard, (&allocator.RaiseRules{To: allocator.Rules6}).AppendTo(nil))
 	}
 	h.shards.Mu.Unlock()
@@ -31,17 +31,17 @@ func TestTimeWithoutFractionIsEndOfSecond(t *testing.T) {
 	ways := map[string]func(h *harness, sku, at string){
 		"count": func(h *harness, sku, at string) {
 			body := fmt.Sprintf(`{"counted":10,"counted_at":%q}`, at)
-			h.do("POST", "/v1/skus/"+sku+"/count", body, "Idempotency-Key: c").want(http.StatusOK)
+			h.do("POST", "/v1/skus/"+sku+"/count", body, "Idempotency-Key: c").wantStatus(http.StatusOK)
 		},
 		"batch": func(h *harness, sku, at string) {
 			body := fmt.Sprintf(`{"counts":[{"sku":%q,"idempotency_key":"c","counted":10,"counted_at":%q}]}`, sku, at)
-			h.do("POST", "/v1/counts/batch", body).want(http.StatusOK)
+			h.do("POST", "/v1/counts/batch", body).wantStatus(http.StatusOK)
 		},
 		"column": func(h *harness, sku, at string) {
-			h.imported("existing=count", "sku,on_hand,counted_at\n"+sku+",10,"+at+"\n")
+			h.importFile("existing=count", "sku,on_hand,counted_at\n"+sku+",10,"+at+"\n")
 		},
 		"parameter": func(h *harness, sku, at string) {
-			h.imported("existing=count&counted_at="+at, "sku,on_hand\n"+sku+",10\n")
+			h.importFile("existing=count&counted_at="+at, "sku,on_hand\n"+sku+",10\n")
 		},
 	}
 	h, second := newCountHarness(t)
@@ -58,11 +58,11 @@ func TestTimeWithoutFractionIsEndOfSecond(t *testing.T) {
 			{"Z", "Z", 10},
 		} {
 			sku := fmt.Sprint(way, "-", i)
-			h.put(sku, 7)
+			h.createSKU(sku, 7)
 			count(h, sku, second+tc.counted)
 			restock := fmt.Sprintf(`{"quantity":100,"happened_at":%q}`, second+tc.restocked)
-			h.do("POST", "/v1/skus/"+sku+"/restock", restock, "Idempotency-Key: r").want(http.StatusOK)
-			if got := h.sums(sku).OnHand; got != tc.want {
+			h.do("POST", "/v1/skus/"+sku+"/restock", restock, "Idempotency-Key: r").wantStatus(http.StatusOK)
+			if got := h.stockLevels(sku).OnHand; got != tc.want {
 				t.Errorf("%s at %s, restock at %s: %d on hand, want %d", way, tc.counted, tc.restocked, got, tc.want)
 			}
 		}
@@ -73,10 +73,10 @@ func TestTimeWithoutFractionIsEndOfSecond(t *testing.T) {
 // second, as in earlier releases.
 func TestCountFingerprintHasWrittenTime(t *testing.T) {
 	h, second := newCountHarness(t)
-	h.put("tea", 7)
+	h.createSKU("tea", 7)
 	first := fmt.Sprintf(`{"counted":10,"counted_at":"%s.000Z"}`, second)
-	h.do("POST", "/v1/skus/tea/count", first, "Idempotency-Key: c").want(http.StatusOK)
-	h.do("POST", "/v1/skus/tea/count", strings.Replace(first, ".000", "", 1), "Idempotency-Key: c").want(http.StatusOK)
+	h.do("POST", "/v1/skus/tea/count", first, "Idempotency-Key: c").wantStatus(http.StatusOK)
+	h.do("POST", "/v1/skus/tea/count", strings.Replace(first, ".000", "", 1), "Idempotency-Key: c").wantStatus(http.StatusOK)
 
 	item := `{"sku":"tea","idempotency_key":"c","counted":10,"counted_at":"` + second
 	var response api.CountsAnswer
@@ -104,19 +104,19 @@ func TestExportTimeDatesCounts(t *testing.T) {
 		{"reformatted", "11/27/26 8:00", 20},
 		{"empty", "", 20},
 	} {
-		h.put(tc.sku, 10)
-		h.put(tc.sku+"-unedited", 4)
-		export := string(h.do("GET", "/v1/skus?prefix="+tc.sku, "", "Accept: text/csv").want(http.StatusOK).body)
+		h.createSKU(tc.sku, 10)
+		h.createSKU(tc.sku+"-unedited", 4)
+		export := string(h.do("GET", "/v1/skus?prefix="+tc.sku, "", "Accept: text/csv").wantStatus(http.StatusOK).body)
 		if got := len(exportTime.FindAllString(export, -1)); got != 2 {
 			t.Fatalf("%d rows end with the export time, want 2:\n%s", got, export)
 		}
 		edited := strings.Replace(exportTime.ReplaceAllString(export, tc.exportedAt), ",10,10,", ",10,15,", 1)
-		if got := h.imported("existing=count", edited); got.Changed != 1 || got.Same != 1 {
+		if got := h.importFile("existing=count", edited); got.Changed != 1 || got.Same != 1 {
 			t.Fatalf("%s: the import returned %+v, want one changed and one unchanged row", tc.sku, got)
 		}
 		restock := fmt.Sprintf(`{"quantity":5,"happened_at":"%sZ"}`, second)
-		h.do("POST", "/v1/skus/"+tc.sku+"/restock", restock, "Idempotency-Key: r").want(http.StatusOK)
-		if got := h.sums(tc.sku).OnHand; got != tc.want {
+		h.do("POST", "/v1/skus/"+tc.sku+"/restock", restock, "Idempotency-Key: r").wantStatus(http.StatusOK)
+		if got := h.stockLevels(tc.sku).OnHand; got != tc.want {
 			t.Errorf("%s: %d on hand, want %d", tc.sku, got, tc.want)
 		}
 	}

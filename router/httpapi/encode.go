@@ -27,8 +27,8 @@ func appendReservation(b []byte, ids allocator.IDMark, r *allocator.Reservation)
 	b = append(b, `","status":"`...)
 	b = append(b, r.Status.String()...)
 	b = appendLines(append(b, `","lines":`...), r.Lines)
-	b = appendOptional(b, `,"buyer_id":`, r.BuyerID)
-	b = appendOptional(b, `,"reference":`, r.Reference)
+	b = appendOptionalString(b, `,"buyer_id":`, r.BuyerID)
+	b = appendOptionalString(b, `,"reference":`, r.Reference)
 	if r.Created != 0 { // else see api.LateReturn
 		b = appendTime(b, `,"created_at":`, r.Created)
 		b = appendTime(b, `,"expires_at":`, r.Expires)
@@ -75,8 +75,8 @@ func appendLines(b []byte, lines []allocator.Line) []byte {
 	return append(b, ']')
 }
 
-// appendOptional appends a string field unless it is empty.
-func appendOptional(b []byte, name, value string) []byte {
+// appendOptionalString appends a string field unless it is empty.
+func appendOptionalString(b []byte, name, value string) []byte {
 	if value == "" {
 		return b
 	}
@@ -90,8 +90,8 @@ func appendTime(b []byte, name string, at allocator.Millis) []byte {
 	return append(b, '"')
 }
 
-// appendNumber appends a number field unless there is none.
-func appendNumber(b []byte, name string, n *int64) []byte {
+// appendOptionalNumber appends a number field unless there is none.
+func appendOptionalNumber(b []byte, name string, n *int64) []byte {
 	if n == nil {
 		return b
 	}
@@ -102,7 +102,7 @@ func appendNumber(b []byte, name string, n *int64) []byte {
 // lack of stock: at the end of a sale nearly every request gets one.
 func appendProblem(b []byte, p *api.Problem) []byte {
 	if p.Shard != nil || p.Since != 0 || p.Reservation != nil || len(p.Errors)+len(p.Shortages)+len(p.Shards) > 0 {
-		return appendDocument(b, p)
+		return appendJSON(b, p)
 	}
 	b = appendString(append(b, `{"type":`...), p.Type)
 	b = appendString(append(b, `,"title":`...), p.Title)
@@ -110,16 +110,16 @@ func appendProblem(b []byte, p *api.Problem) []byte {
 	b = appendString(append(b, `,"detail":`...), p.Detail)
 	b = appendString(append(b, `,"code":`...), p.Code)
 	b = strconv.AppendBool(append(b, `,"retryable":`...), p.Retryable)
-	b = appendOptional(b, `,"sku":`, p.SKU)
-	b = appendNumber(b, `,"requested":`, p.Requested)
-	b = appendNumber(b, `,"available":`, p.Available)
-	b = appendNumber(b, `,"limit":`, p.Limit)
+	b = appendOptionalString(b, `,"sku":`, p.SKU)
+	b = appendOptionalNumber(b, `,"requested":`, p.Requested)
+	b = appendOptionalNumber(b, `,"available":`, p.Available)
+	b = appendOptionalNumber(b, `,"limit":`, p.Limit)
 	return append(b, '}')
 }
 
-// appendDocument appends any other document of package api. These types can
+// appendJSON appends any other document of package api. These types can
 // always be written, so that a failure is a fault of the program.
-func appendDocument(b []byte, v any) []byte {
+func appendJSON(b []byte, v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {
 		panic(err)
@@ -127,8 +127,8 @@ func appendDocument(b []byte, v any) []byte {
 	return append(b, text...)
 }
 
-// appendDone appends the result of a batch's item that went well.
-func appendDone(b []byte, status int, ids allocator.IDMark, res *allocator.Result) []byte {
+// appendBatchSuccess appends the result of a batch's item that went well.
+func appendBatchSuccess(b []byte, status int, ids allocator.IDMark, res *allocator.Result) []byte {
 	b = strconv.AppendInt(append(b, `{"status":`...), int64(status), 10)
 	if res.Replayed {
 		b = append(b, `,"replayed":true`...)
@@ -137,8 +137,8 @@ func appendDone(b []byte, status int, ids allocator.IDMark, res *allocator.Resul
 	return append(b, '}')
 }
 
-// appendFailed appends the result of a batch's item that did not.
-func appendFailed(b []byte, p *api.Problem) []byte {
+// appendBatchFailure appends the result of a batch's item that did not.
+func appendBatchFailure(b []byte, p *api.Problem) []byte {
 	b = strconv.AppendInt(append(b, `{"status":`...), int64(p.Status), 10)
 	b = appendProblem(append(b, `,"problem":`...), p)
 	return append(b, '}')

@@ -12,8 +12,8 @@ import (
 	"stockade/router/api"
 )
 
-// aReservation is one that has just been made.
-var aReservation = allocator.Reservation{
+// sampleReservation is one that has just been made.
+var sampleReservation = allocator.Reservation{
 	ID: allocator.ReservationID{Shard: 3, Seq: 77}, Status: allocator.StatusReserved,
 	Lines: []allocator.Line{{SKU: "demo", Quantity: 1}}, Created: 1, Expires: fakeNow,
 }
@@ -29,7 +29,7 @@ func TestAppendReservation(t *testing.T) {
 				lines[i].SKU += "-"
 			}
 		}
-		checkBytes(t, appendReservation(nil, someMark, &r), router.Document(someMark, &r))
+		checkMatchesJSONPackage(t, appendReservation(nil, testIDCodec, &r), router.Document(testIDCodec, &r))
 	})
 }
 
@@ -37,12 +37,12 @@ func TestAppendReservation(t *testing.T) {
 func TestAppendProblem(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := rapid.Make[api.Problem]().Draw(t, "problem")
-		checkBytes(t, appendProblem(nil, &p), p)
+		checkMatchesJSONPackage(t, appendProblem(nil, &p), p)
 	})
 }
 
-// checkBytes compares with what the json package writes.
-func checkBytes[T any](t *rapid.T, got []byte, document T) {
+// checkMatchesJSONPackage compares with what the json package writes.
+func checkMatchesJSONPackage[T any](t *rapid.T, got []byte, document T) {
 	want, err := json.Marshal(&document)
 	if err != nil || string(got) != string(want) {
 		t.Fatalf("got  %s\nwant %s, %v", got, want, err)
@@ -51,22 +51,22 @@ func checkBytes[T any](t *rapid.T, got []byte, document T) {
 
 // TestAppendLateReturn: a reservation without a time is what is left of one.
 func TestAppendLateReturn(t *testing.T) {
-	r := allocator.Reservation{ID: aReservation.ID, Status: allocator.StatusConfirmed}
-	want, err := json.Marshal(api.LateReturn{ID: someMark.Format(r.ID), Status: api.StatusConfirmed, Lines: []api.Line{}})
+	r := allocator.Reservation{ID: sampleReservation.ID, Status: allocator.StatusConfirmed}
+	want, err := json.Marshal(api.LateReturn{ID: testIDCodec.Format(r.ID), Status: api.StatusConfirmed, Lines: []api.Line{}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := appendReservation(nil, someMark, &r); string(got) != string(want) {
+	if got := appendReservation(nil, testIDCodec, &r); string(got) != string(want) {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
 
-// TestDocumentIsComplete: a reservation that has everything shows all its fields.
-func TestDocumentIsComplete(t *testing.T) {
-	full := aReservation
+// TestAPIReservationHasAllFields: a reservation that has everything shows all its fields.
+func TestAPIReservationHasAllFields(t *testing.T) {
+	full := sampleReservation
 	full.BuyerID, full.Reference, full.Ended, full.Place, full.Revision, full.StatusNow = "b", "r", fakeNow, 1, 2, allocator.StatusExpired
 	full.Shipped, full.Returned, full.Backordered, full.Ready = full.Lines, full.Lines, full.Lines, fakeNow
-	document := reflect.ValueOf(router.Document(someMark, &full))
+	document := reflect.ValueOf(router.Document(testIDCodec, &full))
 	for i := range document.NumField() {
 		if document.Field(i).IsZero() {
 			t.Errorf("%s is not shown", document.Type().Field(i).Name)

@@ -20,14 +20,14 @@ const csvType = "text/csv"
 func exportSKUs(c *call, s router.Selection) error {
 	c.ctx = c.r.Context()                                  // it takes as long as it needs
 	zone, _ := time.LoadLocation(c.query.Get("time_zone")) // it was checked; without one it is UTC
-	table := csv.NewWriter(patientWriter{c, http.NewResponseController(c.w), csvType + "; charset=utf-8", "skus.csv"})
+	table := csv.NewWriter(downloadWriter{c, http.NewResponseController(c.w), csvType + "; charset=utf-8", "skus.csv"})
 	// A shard rejects counts from before it recorded the times of movements, which an older format may not do yet.
-	timed := c.Router.Agreed().Format >= format.Rules
+	withExportTime := c.Router.Agreed().Format >= format.Rules
 	err := table.Write(imports.Headings())
 	err = cmp.Or(err, c.Router.EachPage(c.ctx, s, func(rows []allocator.SKUSummary) error {
 		return cmp.Or(c.Router.Look(c.ctx, router.NamesOf(rows), func(s *router.Stock) {
 			var exportedAt api.Time
-			if timed {
+			if withExportTime {
 				exportedAt = api.TimeOf(s.AsOf)
 			}
 			_ = table.Write(imports.Cells(new(s.SKU()), exportedAt, zone)) // the table keeps the error

@@ -1,47 +1,59 @@
 package httpapi
 
 import (
-	"strings"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
 	"testing"
 
 	"stockade/internal/testutil/fuzzing"
-	"stockade/router/httpapi/input"
 )
 
-// The most that reading a key may take: a copy without its escapes, grown twice.
-const keyPerByte, keyAlways = 8, 32 << 10
+// The most that a handler may take, with its answer and what it logs: up to 41 KiB were
+// measured, nearly all of it whatever the request.
+const handlerAllocPerByte, handlerAllocBase = 64, 1 << 20
 
-// TestKeyOfStructuredFields: of a quoted key only \" and \\ are escapes, and parameters mean nothing.
-func TestKeyOfStructuredFields(t *testing.T) {
-	for value, want := range map[string]string{
-		`a`: "a", `"a"`: "a", `"a";v=1;b`: "a", `"\"\\"`: `"\`,
-		`"\x41"`: "", `"a`: "", `"a" b`: "", `"a", "b"`: "", `"ä"`: "",
+// FuzzTarget sends requests with whatever path, query and headers. Each answer is one
+// that the OpenAPI document has for its operation, and none is a fault of the server's.
+func FuzzTarget(f *testing.F) {
+	for _, seed := range [][2]string{
+		{"GET", "/v1/skus?prefix=d&limit=5&cursor=MWE&with=available"},
+		{"GET", "/v1/skus/demo"},
+		{"GET", "/v1/skus/d%65mo/availability?consistency=strong"},
+		{"GET", "/v1/skus/demo/audit"},
+		{"POST", "/v1/skus/demo/pause"},
+		{"POST", "/v1/skus//resume?x=%"},
+		{"GET", "/v1/reservations/r-000g000000006st8"},
+		{"POST", "/v1/reservations/R-000G000000006ST8/cancel"},
+		{"GET", "/v1/nodes"},
+		{"GET", "/v1/cluster"},
+		{"GET", "/readyz?verbose"},
+		{"GET", "/readyz?%ff=1"},
+		{"DELETE", "/v1/../v1/skus/%2e%2e"},
 	} {
-		if key, ok := parseKey(value); ok != (want != "") || ok && key != want {
-			t.Errorf("%s: key %q, %v", value, key, ok)
-		}
+		f.Add(seed[0], seed[1], "key-1", "500", `"1"`)
 	}
-}
-
-// FuzzIdempotencyKey: a key that is taken is well formed, and quoting it gives
-// the same key again.
-func FuzzIdempotencyKey(f *testing.F) {
-	for _, seed := range []string{"k", `"k"`, `"a\"b"`, `"a\\"`, `a"b`, `"`, `""`, " ", `"\`, strings.Repeat("x", 129), `"` + strings.Repeat(`\"`, 128) + `"`} {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, value string) {
-		var key string
-		var ok bool
-		fuzzing.InProportion(t, []byte(value), keyPerByte, keyAlways, func() { key, ok = parseKey(value) })
-		if !ok {
-			return
+	f.Fuzz(func(t *testing.T, method, target, key, timeout, match string) {
+		u, err := url.ParseRequestURI(target)
+		if err != nil {
+			return // net/http answers it
 		}
-		if !input.ValidKey(key) {
-			t.Fatalf("%q gave the key %q", value, key)
+		r := httptest.NewRequest(http.MethodGet, "/", nil)
+		r.Method, r.URL, r.RequestURI = method, u, target
+		r.Header.Set(headerIdempotencyKey, key)
+		r.Header.Set(headerTimeout, timeout)
+		r.Header.Set(headerIfMatch, match)
+		h, rec := newHarness(t), httptest.NewRecorder()
+		handler := h.admin
+		if isForDataPort(r) {
+			handler = h.data
 		}
-		quoted := `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(key) + `"`
-		if again, ok := parseKey(quoted); !ok || again != key {
-			t.Fatalf("%q quoted is %q, which gave %q", key, quoted, again)
+		input := []byte(method + target + key + timeout + match)
+		fuzzing.InProportion(t, input, handlerAllocPerByte, handlerAllocBase, func() { handler.ServeHTTP(rec, r) })
+		a := &testResponse{Response: rec.Result(), t: t, body: rec.Body.Bytes()}
+		checkAgainstOpenAPI(t, r, a)
+		if a.StatusCode >= http.StatusInternalServerError {
+			t.Errorf("%s %s: %d %s", method, target, a.StatusCode, a.body)
 		}
 	})
 }

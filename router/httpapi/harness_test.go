@@ -43,33 +43,33 @@ type harness struct {
 	members *fakeMembers
 	health  *fakeHealth
 	data    http.Handler
-	ops     http.Handler
+	admin   http.Handler
 	reg     *prometheus.Registry
 	log     *bytes.Buffer
 
-	fail     error         // what operations end with, before they begin
-	panics   bool          // they panic
-	deadline time.Duration // left of the last operation's deadline
+	injectedErr error         // what operations end with, before they begin
+	injectPanic bool          // they panic
+	lastTimeout time.Duration // left of the last operation's deadline
 }
 
-// onLoops has requests served as event loops do it, by ServeAsync. TestMain runs all tests in
+// useEventLoops has requests served as event loops do it, by ServeAsync. TestMain runs all tests in
 // both ways.
-var onLoops bool
+var useEventLoops bool
 
 func TestMain(m *testing.M) {
 	flag.Parse()
 	code := m.Run()
 	once := flag.Lookup("test.bench").Value.String() + flag.Lookup("test.fuzz").Value.String()
 	if code == 0 && once == "" {
-		onLoops = true
+		useEventLoops = true
 		code = m.Run()
 	}
 	os.Exit(code)
 }
 
-// serve answers a request in the way that is being tested.
-func serve(h http.Handler, w http.ResponseWriter, r *http.Request) {
-	if async, ok := h.(eventloop.Handler); !ok || !onLoops || !serveOnLoop(async, w, r) {
+// serveInCurrentMode answers a request in the way that is being tested.
+func serveInCurrentMode(h http.Handler, w http.ResponseWriter, r *http.Request) {
+	if async, ok := h.(eventloop.Handler); !ok || !useEventLoops || !serveOnLoop(async, w, r) {
 		h.ServeHTTP(w, r)
 	}
 }
@@ -107,43 +107,43 @@ func serveOnLoop(h eventloop.Handler, w http.ResponseWriter, r *http.Request) bo
 	return true
 }
 
-// someMark is the mark of the harness's cluster, whose hash secret is empty, so that an id that is written or
+// testIDCodec is the mark of the harness's cluster, whose hash secret is empty, so that an id that is written or
 // read without it is not found.
-var someMark = router.New(router.Config{Members: newFakeMembers()}).IDs()
+var testIDCodec = router.New(router.Config{Members: newFakeMembers()}).IDs()
 
 // fakeNow is the log time of the harness's cluster.
 const fakeNow = allocator.Millis(1_790_000_000_123)
 
-const shards = 3
+const shardCount = 3
 
 func newHarness(t testing.TB) *harness {
 	t.Helper()
 	h := &harness{
-		t: t, shards: fakeshards.New(t, shards), members: newFakeMembers(), reg: prometheus.NewRegistry(), log: new(bytes.Buffer),
+		t: t, shards: fakeshards.New(t, shardCount), members: newFakeMembers(), reg: prometheus.NewRegistry(), log: new(bytes.Buffer),
 		health: &fakeHealth{started: true, ready: api.Readiness{Ready: true, Shards: []api.ShardReadiness{{Shard: 0, Ready: true}}}},
 	}
 	h.shards.Now = fakeNow
 	h.router = router.New(router.Config{Members: h.members, Dispatcher: h.shards.Dispatcher(t), Metrics: router.NewMetrics(h.reg)})
-	h.data, h.ops = New(Config{
+	h.data, h.admin = New(Config{
 		Router: h.router, Metrics: NewMetrics(h.reg), Log: slog.New(slog.NewTextHandler(h.log, nil)), Access: access.New(h.members.Cluster, false),
 		Health: h.health, MetricsPage: promhttp.HandlerFor(h.reg, promhttp.HandlerOpts{}), Backups: h,
 		Watch: &console.Watch{Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil }},
 	})
-	for _, port := range []http.Handler{h.data, h.ops} {
-		routes := port.(*app).routes
-		for _, some := range append(slices.Collect(maps.Values(routes.fixed)), routes.dynamic) {
+	for _, port := range []http.Handler{h.data, h.admin} {
+		routes := port.(*portHandler).routes
+		for _, some := range append(slices.Collect(maps.Values(routes.byExactPath)), routes.withPattern) {
 			for _, r := range some {
-				h.tap(r)
+				h.interceptHandler(r)
 			}
 		}
 	}
-	h.put("demo", 1000)
-	h.put("mug", 10)
+	h.createSKU("demo", 1000)
+	h.createSKU("mug", 10)
 	return h
 }
 
-// put creates a SKU.
-func (h *harness) put(sku string, units int64) {
+// createSKU creates a SKU.
+func (h *harness) createSKU(sku string, units int64) {
 	req := &router.PutSKURequest{SKU: sku}
 	req.OnHand = &units
 	if _, err := h.router.PutSKU(h.t.Context(), req); err != nil {
@@ -151,36 +151,36 @@ func (h *harness) put(sku string, units int64) {
 	}
 }
 
-// tap lets a test see and fail an operation.
-func (h *harness) tap(r *endpoint) {
+// interceptHandler lets a test see and fail an operation.
+func (h *harness) interceptHandler(r *endpoint) {
 	handle := r.handle
 	if handle == nil {
 		return
 	}
 	r.handle = func(c *call) error {
-		h.deadline = 0
+		h.lastTimeout = 0
 		if at, ok := c.ctx.Deadline(); ok {
-			h.deadline = time.Until(at)
+			h.lastTimeout = time.Until(at)
 		}
-		if h.panics {
+		if h.injectPanic {
 			panic("the operation was told to panic")
 		}
-		if h.fail != nil {
-			return h.fail
+		if h.injectedErr != nil {
+			return h.injectedErr
 		}
 		return handle(c)
 	}
 }
 
-// last is the last command that a shard has applied.
-func (h *harness) last() allocator.Command {
+// lastCommand is the last command that a shard has applied.
+func (h *harness) lastCommand() allocator.Command {
 	h.shards.Mu.Lock()
 	defer h.shards.Mu.Unlock()
 	return h.shards.Seen[len(h.shards.Seen)-1]
 }
 
-// asked counts what the shards were asked for.
-func (h *harness) asked() int {
+// shardRequestCount counts what the shards were asked for.
+func (h *harness) shardRequestCount() int {
 	n := h.shards.Commands()
 	h.shards.Mu.Lock()
 	defer h.shards.Mu.Unlock()
@@ -194,8 +194,8 @@ type fakeMembers struct {
 }
 
 func newFakeMembers() *fakeMembers {
-	m := &fakeMembers{cluster: &clusterconfig.Cluster{ID: "c-1", Shards: shards, RetentionMS: (15 * time.Minute).Milliseconds()}}
-	for range shards {
+	m := &fakeMembers{cluster: &clusterconfig.Cluster{ID: "c-1", Shards: shardCount, RetentionMS: (15 * time.Minute).Milliseconds()}}
+	for range shardCount {
 		m.cluster.Hosts = append(m.cluster.Hosts, []string{"n1", "n2", "n3"})
 	}
 	for _, id := range []shardrpc.NodeID{"n1", "n2", "n3"} {
@@ -247,8 +247,8 @@ func (h *harness) Restore(_ context.Context, r io.Reader) (api.Restored, error) 
 	return api.Restored{ClusterID: "c-1", TakenAt: 1, RestoredAt: 2, OnHand: int64(len(content))}, err
 }
 
-// answer is an HTTP answer with its body read.
-type answer struct {
+// testResponse is an HTTP answer with its body read.
+type testResponse struct {
 	*http.Response
 	t    testing.TB
 	body []byte
@@ -271,16 +271,16 @@ func newRequest(method, target, body string, headers ...string) *http.Request {
 }
 
 // do sends a request to the port that has the path.
-func (h *harness) do(method, target, body string, headers ...string) *answer {
+func (h *harness) do(method, target, body string, headers ...string) *testResponse {
 	h.t.Helper()
 	return h.send(newRequest(method, target, body, headers...))
 }
 
 // send serves a request and checks the answer against the OpenAPI document.
-func (h *harness) send(r *http.Request) *answer {
+func (h *harness) send(r *http.Request) *testResponse {
 	h.t.Helper()
-	handler := h.ops
-	if onData(r) {
+	handler := h.admin
+	if isForDataPort(r) {
 		handler = h.data
 	}
 	rec := httptest.NewRecorder()
@@ -289,22 +289,22 @@ func (h *harness) send(r *http.Request) *answer {
 	if strings.HasPrefix(r.URL.Path, "/debug/pprof/") {
 		leave() // a profile takes until its client has left
 	}
-	serve(handler, &hasty{rec, leave}, r.WithContext(ctx))
-	a := &answer{Response: rec.Result(), t: h.t, body: rec.Body.Bytes()}
-	checkAnswer(h.t, r, a)
+	serveInCurrentMode(handler, &disconnectingRecorder{rec, leave}, r.WithContext(ctx))
+	a := &testResponse{Response: rec.Result(), t: h.t, body: rec.Body.Bytes()}
+	checkAgainstOpenAPI(h.t, r, a)
 	return a
 }
 
-// hasty is a client that leaves a stream after the first part.
-type hasty struct {
+// disconnectingRecorder is a client that leaves a stream after the first part.
+type disconnectingRecorder struct {
 	*httptest.ResponseRecorder
-	leave func()
+	disconnect func()
 }
 
-func (h hasty) Flush() { h.leave() }
+func (h disconnectingRecorder) Flush() { h.disconnect() }
 
-// onData reports whether a request is for the data port.
-func onData(r *http.Request) bool {
+// isForDataPort reports whether a request is for the data port.
+func isForDataPort(r *http.Request) bool {
 	path := r.URL.Path
 	if path == "/v1/reservations" && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
 		return false
@@ -313,8 +313,8 @@ func onData(r *http.Request) bool {
 		strings.HasSuffix(path, "/availability") || strings.HasSuffix(path, "/admission")
 }
 
-// want checks the status.
-func (a *answer) want(status int) *answer {
+// wantStatus checks the status.
+func (a *testResponse) wantStatus(status int) *testResponse {
 	a.t.Helper()
 	if a.StatusCode != status {
 		a.t.Fatalf("status %d, want %d: %s", a.StatusCode, status, a.body)
@@ -323,7 +323,7 @@ func (a *answer) want(status int) *answer {
 }
 
 // decode reads the body strictly into v.
-func (a *answer) decode(v any) {
+func (a *testResponse) decode(v any) {
 	a.t.Helper()
 	d := json.NewDecoder(bytes.NewReader(a.body))
 	d.DisallowUnknownFields()
@@ -332,10 +332,10 @@ func (a *answer) decode(v any) {
 	}
 }
 
-// problem reads a problem and checks its code.
-func (a *answer) problem(status int, code string) (p api.Problem) {
+// wantProblem reads a problem and checks its code.
+func (a *testResponse) wantProblem(status int, code string) (p api.Problem) {
 	a.t.Helper()
-	a.want(status).decode(&p)
+	a.wantStatus(status).decode(&p)
 	if a.Header.Get(headerContentType) != api.ProblemType {
 		a.t.Errorf("Content-Type %q", a.Header.Get(headerContentType))
 	}
@@ -348,9 +348,9 @@ func (a *answer) problem(status int, code string) (p api.Problem) {
 	return p
 }
 
-// reservation reads a reservation.
-func (a *answer) reservation(status int) (r api.Reservation) {
+// wantReservation reads a reservation.
+func (a *testResponse) wantReservation(status int) (r api.Reservation) {
 	a.t.Helper()
-	a.want(status).decode(&r)
+	a.wantStatus(status).decode(&r)
 	return r
 }

@@ -19,9 +19,9 @@ func TestRemoteResultsMatchLocalImport(t *testing.T) {
 	const query = "existing=count&booked=now&dry_run=1"
 	const file = "Article,Qty\nold-valid,5\nold-empty,\nold-negative,-2\nold-huge,2000000000\n" +
 		"new-valid,5\nnew-empty,\nnew-negative,-2\nnew-huge,2000000000\n"
-	h := newGoods(t)
+	h := newUpgradedHarness(t)
 	for _, sku := range []string{"old-valid", "old-empty", "old-negative", "old-huge"} {
-		h.put(sku, 1)
+		h.createSKU(sku, 1)
 	}
 	parameters, _ := url.ParseQuery(query + "&columns=sku=Article")
 	im, _ := imports.New(parameters.Get)
@@ -33,7 +33,7 @@ func TestRemoteResultsMatchLocalImport(t *testing.T) {
 		rows = row.Finished(rows, true)
 	}
 	post := func(query, body string) [][]byte {
-		lines := h.do("POST", "/v1/skus/import?"+query, body).want(http.StatusOK).body
+		lines := h.do("POST", "/v1/skus/import?"+query, body).wantStatus(http.StatusOK).body
 		return bytes.Split(bytes.TrimSpace(lines), []byte("\n"))
 	}
 	want, remote := post(parameters.Encode(), file), post(query, string(rows))
@@ -46,7 +46,7 @@ func TestRemoteResultsMatchLocalImport(t *testing.T) {
 		if want := !strings.HasSuffix(row.SKU, "-valid"); ambiguous != want {
 			t.Errorf("%s: IsAmbiguous returned %t, want %t", row.SKU, ambiguous, want)
 		}
-		got := appendDocument(nil, im.Adopt(i, result, ambiguous && strings.HasPrefix(row.SKU, "new-")))
+		got := appendJSON(nil, im.Adopt(i, result, ambiguous && strings.HasPrefix(row.SKU, "new-")))
 		if !bytes.Equal(got, want[i]) {
 			t.Errorf("%s: the translated result is\n%s\nwant\n%s", row.SKU, got, want[i])
 		}

@@ -12,17 +12,17 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-const asSummary = "Accept: " + jsonType
+const acceptSummary = "Accept: " + jsonType
 
-// imported sends a file, and gives the summary.
-func (h *harness) imported(query, file string) (s api.ImportSummary) {
+// importFile sends a file, and gives the summary.
+func (h *harness) importFile(query, file string) (s api.ImportSummary) {
 	h.t.Helper()
-	h.do("POST", "/v1/skus/import?"+query, file, asSummary).want(http.StatusOK).decode(&s)
+	h.do("POST", "/v1/skus/import?"+query, file, acceptSummary).wantStatus(http.StatusOK).decode(&s)
 	return s
 }
 
-// tally is how many SKUs were created, changed, the same, skipped and refused.
-func tally(s *api.ImportSummary) [5]int {
+// importCounts is how many SKUs were created, changed, the same, skipped and refused.
+func importCounts(s *api.ImportSummary) [5]int {
 	return [5]int{s.Created, s.Changed, s.Same, s.Skipped, s.Refused}
 }
 
@@ -30,27 +30,27 @@ func tally(s *api.ImportSummary) [5]int {
 func TestImportPlan(t *testing.T) {
 	const file = "SKU;Bestand;Farbe\ncup;5;red\ndemo;7;\nhat;1.200;\n;;\nbag;1.300;\nTotal;3;\n"
 	h := newHarness(t)
-	plan := h.imported("dry_run=1", file)
-	if got := tally(&plan); got != [5]int{1, 0, 0, 0, 4} || !plan.DryRun || strings.Join(plan.Ignored, "") != "Farbe" {
+	plan := h.importFile("dry_run=1", file)
+	if got := importCounts(&plan); got != [5]int{1, 0, 0, 0, 4} || !plan.DryRun || strings.Join(plan.Ignored, "") != "Farbe" {
 		t.Errorf("%+v", plan)
 	}
-	h.do("GET", "/v1/skus/cup", "").problem(http.StatusNotFound, "sku-not-found")
+	h.do("GET", "/v1/skus/cup", "").wantProblem(http.StatusNotFound, "sku-not-found")
 	first := plan.Reasons[0]
 	if first.Count != 2 || first.Lines != "4, 6" || !strings.HasPrefix(first.Detail, `Column Bestand is "1.200", which could mean 1.2 or 1200`) {
 		t.Errorf("the reasons: %+v", plan.Reasons)
 	}
-	done := h.imported("plan="+plan.Plan, file)
-	if got := tally(&done); got != tally(&plan) || done.Plan != plan.Plan || done.DryRun {
+	done := h.importFile("plan="+plan.Plan, file)
+	if got := importCounts(&done); got != importCounts(&plan) || done.Plan != plan.Plan || done.DryRun {
 		t.Errorf("%+v", done)
 	}
-	h.do("POST", "/v1/skus/import?plan="+plan.Plan, file).problem(http.StatusPreconditionFailed, "precondition-failed")
-	h.do("POST", "/v1/skus/import", "sku,on_hand,on_hand\na,1,2\n").problem(http.StatusBadRequest, problems.Invalid)
-	h.do("POST", "/v1/skus/import?existing=all&columns=x", file).problem(http.StatusBadRequest, problems.Invalid)
+	h.do("POST", "/v1/skus/import?plan="+plan.Plan, file).wantProblem(http.StatusPreconditionFailed, "precondition-failed")
+	h.do("POST", "/v1/skus/import", "sku,on_hand,on_hand\na,1,2\n").wantProblem(http.StatusBadRequest, problems.Invalid)
+	h.do("POST", "/v1/skus/import?existing=all&columns=x", file).wantProblem(http.StatusBadRequest, problems.Invalid)
 }
 
-// TestImportOversold: a shop that sold more than there was has less than nothing.
-func TestImportOversold(t *testing.T) {
-	s := newHarness(t).imported("dry_run=1", "Variant SKU,Variant Inventory Qty\ncup,-2\n")
+// TestImportRejectsNegativeStock: a shop that sold more than there was has less than nothing.
+func TestImportRejectsNegativeStock(t *testing.T) {
+	s := newHarness(t).importFile("dry_run=1", "Variant SKU,Variant Inventory Qty\ncup,-2\n")
 	if len(s.Reasons) != 1 || s.Reasons[0].Detail != "Column Variant Inventory Qty is -2, but the stock of a new SKU must not be negative." {
 		t.Errorf("%+v", s.Reasons)
 	}
@@ -58,18 +58,18 @@ func TestImportOversold(t *testing.T) {
 
 // TestImportExisting: an export that somebody has changed brings the changes back, once, and nothing else.
 func TestImportExisting(t *testing.T) {
-	h := newGoods(t)
-	h.put("00417", 3)
-	export := string(h.do("GET", "/v1/skus", "", "Accept: text/csv").want(http.StatusOK).body)
-	if s := h.imported("existing=policy,count", export); tally(&s) != [5]int{0, 0, 3, 0, 0} {
+	h := newUpgradedHarness(t)
+	h.createSKU("00417", 3)
+	export := string(h.do("GET", "/v1/skus", "", "Accept: text/csv").wantStatus(http.StatusOK).body)
+	if s := h.importFile("existing=policy,count", export); importCounts(&s) != [5]int{0, 0, 3, 0, 0} {
 		t.Fatalf("unchanged: %+v\n%s", s, export)
 	}
 	changed := strings.Replace(export, "demo,1000,1000,1000,0,0,0,0,0,", "demo,1000,990,1000,0,0,0,0,2,", 1)
 	h.shards.Pass(60 * 60 * 1000)
-	h.do("POST", "/v1/skus/demo/restock", `{"quantity":5}`, "Idempotency-Key: k").want(http.StatusOK) // after the export
+	h.do("POST", "/v1/skus/demo/restock", `{"quantity":5}`, "Idempotency-Key: k").wantStatus(http.StatusOK) // after the export
 	for _, want := range [][5]int{{0, 1, 2, 0, 0}, {0, 0, 3, 0, 0}} {
-		s := h.imported("existing=policy,count", changed)
-		if tally(&s) != want || s.Changed == 1 && s.Changes[0] != (api.ImportChange{SKU: "demo", Before: 1005, After: 995, Rules: `{"max_per_buyer":2}`}) {
+		s := h.importFile("existing=policy,count", changed)
+		if importCounts(&s) != want || s.Changed == 1 && s.Changes[0] != (api.ImportChange{SKU: "demo", Before: 1005, After: 995, Rules: `{"max_per_buyer":2}`}) {
 			t.Errorf("%+v, want %v", s, want)
 		}
 	}
@@ -81,17 +81,17 @@ func TestImportExisting(t *testing.T) {
 	for file, reason := range map[string]string{
 		"sku,on_hand\nmug,5\n": "booked is missing", "sku,qty,booked\nmug,5,10\n": "may be the available quantity",
 	} {
-		if s := h.imported("existing=count", file); s.Refused != 1 || !strings.Contains(s.Reasons[0].Detail, reason) {
+		if s := h.importFile("existing=count", file); s.Refused != 1 || !strings.Contains(s.Reasons[0].Detail, reason) {
 			t.Errorf("%q: %+v", file, s)
 		}
 	}
 	const now, file = "existing=count&booked=now&columns=on_hand=qty", "sku,qty\nmug,5\n"
-	plan := h.imported("dry_run=1&"+now, file)
-	h.do("POST", "/v1/skus/mug/restock", `{"quantity":5}`, "Idempotency-Key: counted").want(http.StatusOK) // after the count
-	if p := h.do("POST", "/v1/skus/import?"+now+"&plan="+plan.Plan, file).problem(http.StatusPreconditionFailed, "precondition-failed"); !strings.Contains(p.Detail, "received or shipped") {
+	plan := h.importFile("dry_run=1&"+now, file)
+	h.do("POST", "/v1/skus/mug/restock", `{"quantity":5}`, "Idempotency-Key: counted").wantStatus(http.StatusOK) // after the count
+	if p := h.do("POST", "/v1/skus/import?"+now+"&plan="+plan.Plan, file).wantProblem(http.StatusPreconditionFailed, "precondition-failed"); !strings.Contains(p.Detail, "received or shipped") {
 		t.Errorf("after a restock: %s", p.Detail)
 	}
-	if s := h.imported(now, file); s.Changed != 1 {
+	if s := h.importFile(now, file); s.Changed != 1 {
 		t.Errorf("a count: %+v", s)
 	}
 }
@@ -99,39 +99,39 @@ func TestImportExisting(t *testing.T) {
 // TestImportDatedCounts counts before a delivery, and brings that in after it: the first look says what there will be, and rows of an
 // export that nobody has edited are no counts.
 func TestImportDatedCounts(t *testing.T) {
-	h := newGoods(t)
-	h.put("tea", 10)
-	h.put("jug", 5)
+	h := newUpgradedHarness(t)
+	h.createSKU("tea", 10)
+	h.createSKU("jug", 5)
 	h.shards.Pass(5000)
 	at := api.Time(h.shards.Now).String()
 	h.shards.Pass(5000)
 	for _, sku := range []string{"tea", "jug"} {
-		h.do("POST", "/v1/skus/"+sku+"/restock", `{"quantity":3}`, "Idempotency-Key: truck").want(http.StatusOK)
+		h.do("POST", "/v1/skus/"+sku+"/restock", `{"quantity":3}`, "Idempotency-Key: truck").wantStatus(http.StatusOK)
 	}
 	file, query := "sku,on_hand,booked\ntea,9,10\njug,5,5\n", "existing=count&counted_at="+at
 	for _, dry := range []string{"&dry_run=1", ""} {
-		s := h.imported(query+dry, file)
-		if tally(&s) != [5]int{0, 1, 1, 0, 0} || len(s.Changes) != 1 || s.Changes[0].SKU != "tea" || s.Changes[0].Before != 13 || s.Changes[0].After != 12 {
+		s := h.importFile(query+dry, file)
+		if importCounts(&s) != [5]int{0, 1, 1, 0, 0} || len(s.Changes) != 1 || s.Changes[0].SKU != "tea" || s.Changes[0].Before != 13 || s.Changes[0].After != 12 {
 			t.Errorf("%q: %+v", dry, s)
 		}
 	}
-	if s := h.imported(query+"&dry_run=1", file); s.Same != 2 {
+	if s := h.importFile(query+"&dry_run=1", file); s.Same != 2 {
 		t.Errorf("once more: %+v", s)
 	}
-	if tea, jug := h.sums("tea").OnHand, h.sums("jug").OnHand; tea != 12 || jug != 8 {
+	if tea, jug := h.stockLevels("tea").OnHand, h.stockLevels("jug").OnHand; tea != 12 || jug != 8 {
 		t.Errorf("%d of tea and %d jugs are on hand", tea, jug)
 	}
 }
 
-// TestImportFirstLook: it shows goods, how they were read, and when they are on sale.
-func TestImportFirstLook(t *testing.T) {
-	h := newGoods(t)
+// TestImportPreview: it shows goods, how they were read, and when they are on sale.
+func TestImportPreview(t *testing.T) {
+	h := newUpgradedHarness(t)
 	file := "SKU;Name;Stock;Opens\n"
 	for i := range 20 {
 		file += fmt.Sprintf("CUP-%d;Cup;%d;\n", i, 10+i)
 	}
 	file += "Summe?x;;3;5.1.2131 20:00\n"
-	s := h.imported("dry_run=1&time_zone=Europe/Berlin", file)
+	s := h.importFile("dry_run=1&time_zone=Europe/Berlin", file)
 	var shown []string
 	for _, n := range s.New {
 		shown = append(shown, fmt.Sprint(n.SKU, " ", n.Units, " ", n.Why))
@@ -140,16 +140,16 @@ func TestImportFirstLook(t *testing.T) {
 	if got := strings.Join(shown, ", "); !strings.HasPrefix(got, want) || s.OnSale != 20 || s.Units != 393 || s.FirstOpening.String() != "2131-01-05T19:00:00.000Z" || s.New[0].Name != "Cup" {
 		t.Errorf("%s\n%+v", got, s)
 	}
-	h.do("POST", "/v1/skus/import?paused=1&time_zone=Europe/Berlin&plan="+s.Plan, file).problem(http.StatusPreconditionFailed, "precondition-failed")
-	if s = h.imported("paused=1", file); s.Paused != 20 || s.OnSale != 0 || s.Refused != 1 {
+	h.do("POST", "/v1/skus/import?paused=1&time_zone=Europe/Berlin&plan="+s.Plan, file).wantProblem(http.StatusPreconditionFailed, "precondition-failed")
+	if s = h.importFile("paused=1", file); s.Paused != 20 || s.OnSale != 0 || s.Refused != 1 {
 		t.Errorf("paused: %+v", s)
 	}
-	h.do("POST", "/v1/reservations", `{"sku":"CUP-3","quantity":1}`).problem(http.StatusConflict, "sku-paused")
-	if s = h.imported("opens_at=2131-01-01T00:00:00Z", "sku,qty\njug,1\n"); s.OnSale != 0 || s.Created != 1 {
+	h.do("POST", "/v1/reservations", `{"sku":"CUP-3","quantity":1}`).wantProblem(http.StatusConflict, "sku-paused")
+	if s = h.importFile("opens_at=2131-01-01T00:00:00Z", "sku,qty\njug,1\n"); s.OnSale != 0 || s.Created != 1 {
 		t.Errorf("later: %+v", s)
 	}
-	h.do("POST", "/v1/reservations", `{"sku":"jug","quantity":1}`).problem(http.StatusConflict, "sale-not-open")
-	p := h.do("POST", "/v1/skus/import", "Indeks;Stan\nA;5\n").problem(http.StatusBadRequest, problems.Invalid)
+	h.do("POST", "/v1/reservations", `{"sku":"jug","quantity":1}`).wantProblem(http.StatusConflict, "sale-not-open")
+	p := h.do("POST", "/v1/skus/import", "Indeks;Stan\nA;5\n").wantProblem(http.StatusBadRequest, problems.Invalid)
 	if p.Reading == nil || p.Reading.Columns[1] != (api.ImportColumn{Heading: "Stan", Example: "5"}) {
 		t.Errorf("nobody can point at a column: %+v", p.Reading)
 	}
@@ -157,35 +157,35 @@ func TestImportFirstLook(t *testing.T) {
 
 // TestImportDelivery: the same reference and SKU adds once, also for a SKU that it has created, and also the next day.
 func TestImportDelivery(t *testing.T) {
-	h := newGoods(t)
-	h.put("tea", 10)
+	h := newUpgradedHarness(t)
+	h.createSKU("tea", 10)
 	const file = "SKU,Delivered\ntea,5\njug,3\n"
 	for _, want := range [][5]int{{1, 1, 0, 0, 0}, {0, 0, 2, 0, 0}, {0, 0, 2, 0, 0}} {
-		plan := h.imported("delivery=DN+7&dry_run=1", file)
-		if done := h.imported("delivery=DN+7&plan="+plan.Plan, file); tally(&plan) != want || tally(&done) != want {
-			t.Errorf("%v, then %v, want %v", tally(&plan), tally(&done), want)
+		plan := h.importFile("delivery=DN+7&dry_run=1", file)
+		if done := h.importFile("delivery=DN+7&plan="+plan.Plan, file); importCounts(&plan) != want || importCounts(&done) != want {
+			t.Errorf("%v, then %v, want %v", importCounts(&plan), importCounts(&done), want)
 		}
-		if tea, jug := h.sums("tea").OnHand, h.sums("jug").OnHand; tea != 15 || jug != 3 {
+		if tea, jug := h.stockLevels("tea").OnHand, h.stockLevels("jug").OnHand; tea != 15 || jug != 3 {
 			t.Errorf("%d of tea and %d jugs are on hand", tea, jug)
 		}
 		h.shards.Pass(24 * 3600 * 1000)
 	}
-	if s := h.imported("delivery=DN+7+", file); s.Same != 2 {
+	if s := h.importFile("delivery=DN+7+", file); s.Same != 2 {
 		t.Errorf("with a space behind it: %+v", s)
 	}
-	if s := h.imported("delivery=DN+7", "sku,qty\ntea,6\n"); s.Refused != 1 || !strings.Contains(s.Reasons[0].Detail, "a quantity other than 6") {
+	if s := h.importFile("delivery=DN+7", "sku,qty\ntea,6\n"); s.Refused != 1 || !strings.Contains(s.Reasons[0].Detail, "a quantity other than 6") {
 		t.Errorf("another number: %+v", s)
 	}
-	if s := h.imported("delivery=DN+8", file); s.Changed != 2 || s.Changes[0].After != 20 {
+	if s := h.importFile("delivery=DN+8", file); s.Changed != 2 || s.Changes[0].After != 20 {
 		t.Errorf("another delivery: %+v", s)
 	}
-	h.do("POST", "/v1/skus/import?delivery=x&existing=count", file).problem(http.StatusBadRequest, problems.Invalid)
+	h.do("POST", "/v1/skus/import?delivery=x&existing=count", file).wantProblem(http.StatusBadRequest, problems.Invalid)
 }
 
-// TestImportInsists: rows whose shard takes nothing for a moment are tried again.
-func TestImportInsists(t *testing.T) {
-	h := newGoods(t)
-	h.put("tea", 10)
+// TestImportRetriesTransientErrors: rows whose shard takes nothing for a moment are tried again.
+func TestImportRetriesTransientErrors(t *testing.T) {
+	h := newUpgradedHarness(t)
+	h.createSKU("tea", 10)
 	tried := 0
 	h.shards.Misbehave(func(*shardrpc.Proposal) fakeshards.Fault {
 		if tried++; tried <= 3 {
@@ -193,7 +193,7 @@ func TestImportInsists(t *testing.T) {
 		}
 		return fakeshards.Fine
 	})
-	if s := h.imported("delivery=7", "sku,qty\ntea,5\njug,3\ncup,2\n"); tally(&s) != [5]int{2, 1, 0, 0, 0} || h.sums("tea").OnHand != 15 || h.sums("jug").OnHand != 3 {
+	if s := h.importFile("delivery=7", "sku,qty\ntea,5\njug,3\ncup,2\n"); importCounts(&s) != [5]int{2, 1, 0, 0, 0} || h.stockLevels("tea").OnHand != 15 || h.stockLevels("jug").OnHand != 3 {
 		t.Errorf("%+v", s)
 	}
 }

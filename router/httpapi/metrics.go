@@ -23,13 +23,13 @@ const opNone = "none"
 // process. Its labels are bounded: operations are the routes', codes the rows of
 // the table of problems.
 type Metrics struct {
-	requests *prometheus.CounterVec
-	items    *prometheus.CounterVec
-	seconds  *prometheus.HistogramVec
-	inFlight prometheus.Gauge
-	panics   prometheus.Counter
+	requests   *prometheus.CounterVec
+	batchItems *prometheus.CounterVec
+	durations  *prometheus.HistogramVec
+	inFlight   prometheus.Gauge
+	panics     prometheus.Counter
 
-	reserved, soldOut, refused, failed atomic.Uint64 // see Reservations
+	reserved, soldOut, rejected, failed atomic.Uint64 // see Reservations
 }
 
 // NewMetrics registers the metrics. It panics when they are registered already,
@@ -40,11 +40,11 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Name: "stockade_http_requests_total",
 			Help: "Completed HTTP requests, by operation, HTTP status and error code. The code is ok for success, and client-gone if the client disconnected before the response.",
 		}, []string{"operation", "status", "code"}),
-		items: prometheus.NewCounterVec(prometheus.CounterOpts{
+		batchItems: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_http_batch_items_total",
 			Help: "Completed batch items, by operation and error code. The code is ok for success.",
 		}, []string{"operation", "code"}),
-		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		durations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:                        "stockade_http_request_duration_seconds",
 			Help:                        "Time from receiving the request headers to finishing the response, by operation.",
 			Buckets:                     []float64{.001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 10},
@@ -59,7 +59,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Help: "Panics in HTTP handlers. Each panic is logged and returns status 500.",
 		}),
 	}
-	reg.MustRegister(m.requests, m.items, m.seconds, m.inFlight, m.panics)
+	reg.MustRegister(m.requests, m.batchItems, m.durations, m.inFlight, m.panics)
 	return m
 }
 
@@ -71,117 +71,117 @@ const (
 	codeClientGone   = "client-gone"
 )
 
-// done counts an answered request.
-func (m *Metrics) done(r *endpoint, status int, code string, took time.Duration) {
+// recordRequest counts an answered request.
+func (m *Metrics) recordRequest(r *endpoint, status int, code string, took time.Duration) {
 	if r != nil && r.op == opReserve {
-		m.reservation(code, 1)
+		m.countReservations(code, 1)
 	}
 	if r == nil {
 		m.requests.WithLabelValues(opNone, strconv.Itoa(status), code).Inc()
 		return
 	}
-	seconds := r.seconds
+	seconds := r.durations
 	if seconds == nil {
-		seconds = m.seconds.WithLabelValues(r.op)
+		seconds = m.durations.WithLabelValues(r.op)
 	}
 	seconds.Observe(took.Seconds())
-	r.ended.counter(m.requests, ending{status, code}).Inc()
+	r.responses.counter(m.requests, requestOutcome{status, code}).Inc()
 }
 
-// ending is how a request ended.
-type ending struct {
+// requestOutcome is how a request ended.
+type requestOutcome struct {
 	status int
 	code   string
 }
 
-// answerCounts counts the answers of one operation. It remembers their series, because
+// responseCounters counts the answers of one operation. It remembers their series, because
 // finding one by three labels shows in a profile. It is safe for concurrent use.
-type answerCounts struct {
+type responseCounters struct {
 	op string
 
 	mu     sync.RWMutex
-	series map[ending]prometheus.Counter // as many as there are codes
+	series map[requestOutcome]prometheus.Counter // as many as there are codes
 }
 
-// newAnswerCounts makes the series of the answers that alerts look for, those of sales with 5xx:
+// newResponseCounters makes the series of the answers that alerts look for, those of sales with 5xx:
 // rate() does not see the first step of a counter that did not exist before it.
-func newAnswerCounts(r *endpoint, m *Metrics) *answerCounts {
-	a := &answerCounts{op: r.op, series: make(map[ending]prometheus.Counter)}
-	if r.role != sell {
-		return a
+func newResponseCounters(r *endpoint, m *Metrics) *responseCounters {
+	counters := &responseCounters{op: r.op, series: make(map[requestOutcome]prometheus.Counter)}
+	if r.role != roleSell {
+		return counters
 	}
 	for _, p := range problems.All() {
 		if p.Status >= http.StatusInternalServerError && p.Code != problems.NotReady && p.Code != problems.NotLive { // those two are for probes
-			a.counter(m.requests, ending{p.Status, p.Code})
-			if r.body == list {
-				m.items.WithLabelValues(r.op, p.Code)
+			counters.counter(m.requests, requestOutcome{p.Status, p.Code})
+			if r.body == bodyBatch {
+				m.batchItems.WithLabelValues(r.op, p.Code)
 			}
 		}
 	}
-	return a
+	return counters
 }
 
-func (a *answerCounts) counter(all *prometheus.CounterVec, how ending) prometheus.Counter {
-	a.mu.RLock()
-	c, ok := a.series[how]
-	a.mu.RUnlock()
+func (r *responseCounters) counter(vec *prometheus.CounterVec, outcome requestOutcome) prometheus.Counter {
+	r.mu.RLock()
+	c, ok := r.series[outcome]
+	r.mu.RUnlock()
 	if ok {
 		return c
 	}
-	c = all.WithLabelValues(a.op, strconv.Itoa(how.status), how.code)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.series[how] = c
+	c = vec.WithLabelValues(r.op, strconv.Itoa(outcome.status), outcome.code)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.series[outcome] = c
 	return c
 }
 
-// item counts items of a batch.
-func (m *Metrics) item(op, code string, n int) {
-	m.items.WithLabelValues(op, code).Add(float64(n))
+// countBatchItems counts items of a batch.
+func (m *Metrics) countBatchItems(op, code string, n int) {
+	m.batchItems.WithLabelValues(op, code).Add(float64(n))
 	if op == opReserveBatch {
-		m.reservation(code, n)
+		m.countReservations(code, n)
 	}
 }
 
-// reservation counts reservations that were answered with a code.
-func (m *Metrics) reservation(code string, n int) {
-	of := &m.refused
+// countReservations counts reservations that were answered with a code.
+func (m *Metrics) countReservations(code string, n int) {
+	counter := &m.rejected
 	switch row, known := problems.Explain(code); {
 	case code == codeOK:
-		of = &m.reserved
+		counter = &m.reserved
 	case code == allocator.CodeInsufficientStock.String():
-		of = &m.soldOut
+		counter = &m.soldOut
 	case code == problems.RateLimited: // the sender sent too much
 	case !known || row.Retryable || row.Status >= http.StatusInternalServerError:
-		of = &m.failed
+		counter = &m.failed
 	}
-	of.Add(uint64(n))
+	counter.Add(uint64(n))
 }
 
 // Reservations counts the reservations answered so far.
 func (m *Metrics) Reservations() console.Outcomes {
-	return console.Outcomes{Reserved: m.reserved.Load(), SoldOut: m.soldOut.Load(), Refused: m.refused.Load(), Failed: m.failed.Load()}
+	return console.Outcomes{Reserved: m.reserved.Load(), SoldOut: m.soldOut.Load(), Refused: m.rejected.Load(), Failed: m.failed.Load()}
 }
 
 // Durations counts the requests for reservations so far by how long they took.
 func (m *Metrics) Durations() console.Durations {
-	all := make(console.Durations)
+	durations := make(console.Durations)
 	for _, op := range []string{opReserve, opReserveBatch} {
-		var read dto.Metric
-		histogram, ok := m.seconds.WithLabelValues(op).(prometheus.Metric)
-		if !ok || histogram.Write(&read) != nil {
+		var metric dto.Metric
+		histogram, ok := m.durations.WithLabelValues(op).(prometheus.Metric)
+		if !ok || histogram.Write(&metric) != nil {
 			continue
 		}
-		h := read.GetHistogram()
+		h := metric.GetHistogram()
 		index, count, next := int32(0), int64(0), 0
 		for _, span := range h.GetPositiveSpan() {
 			index += span.GetOffset()
 			for range span.GetLength() {
 				count += h.GetPositiveDelta()[next]
-				all[int64(1e6*math.Exp2(math.Ldexp(float64(index), -int(h.GetSchema()))))] += uint64(count)
+				durations[int64(1e6*math.Exp2(math.Ldexp(float64(index), -int(h.GetSchema()))))] += uint64(count)
 				index, next = index+1, next+1
 			}
 		}
 	}
-	return all
+	return durations
 }

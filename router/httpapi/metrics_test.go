@@ -16,23 +16,23 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// TestOutcomesOfReservations: what the sender did wrong is no failure of the cluster.
-func TestOutcomesOfReservations(t *testing.T) {
+// TestReservationOutcomeCounters: what the sender did wrong is no failure of the cluster.
+func TestReservationOutcomeCounters(t *testing.T) {
 	m := NewMetrics(prometheus.NewRegistry())
 	for _, code := range []string{codeOK, allocator.CodeInsufficientStock.String(), problems.RateLimited, problems.Overloaded} {
-		m.item(opReserveBatch, code, 2)
+		m.countBatchItems(opReserveBatch, code, 2)
 	}
 	if got, want := m.Reservations(), (console.Outcomes{Reserved: 2, SoldOut: 2, Refused: 2, Failed: 2}); got != want {
 		t.Errorf("%+v, not %+v", got, want)
 	}
 }
 
-// TestRulesCountWhatShopsAskFor: neither probes nor administration are in the ratios that alerts watch.
-func TestRulesCountWhatShopsAskFor(t *testing.T) {
-	var asked []string
+// TestAlertRulesCoverDataPortOperations: neither probes nor administration are in the ratios that alerts watch.
+func TestAlertRulesCoverDataPortOperations(t *testing.T) {
+	var operations []string
 	for _, r := range dataRoutes {
-		if r.role != everybody {
-			asked = append(asked, r.op)
+		if r.role != rolePublic {
+			operations = append(operations, r.op)
 		}
 	}
 	rules, err := os.ReadFile("../../deploy/prometheus/rules.yml")
@@ -40,7 +40,7 @@ func TestRulesCountWhatShopsAskFor(t *testing.T) {
 		t.Fatal(err)
 	}
 	selectors := regexp.MustCompile(`stockade_http_requests_total\S*`).FindAllString(string(rules), -1)
-	want := `stockade_http_requests_total{operation=~"` + strings.Join(asked, "|") + `"}[`
+	want := `stockade_http_requests_total{operation=~"` + strings.Join(operations, "|") + `"}[`
 	for _, s := range selectors {
 		if !strings.HasPrefix(s, want) {
 			t.Errorf("%s, want %s…", s, want)
@@ -61,8 +61,8 @@ func TestRulesCountWhatShopsAskFor(t *testing.T) {
 	}
 }
 
-// TestSeriesOfItems: rate() does not see the first step of a counter that begins to exist with it.
-func TestSeriesOfItems(t *testing.T) {
+// TestBatchItemSeriesExistAtStart: rate() does not see the first step of a counter that begins to exist with it.
+func TestBatchItemSeriesExistAtStart(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	newRouteTable(dataRoutes, NewMetrics(reg))
 	families, err := reg.Gather()
@@ -77,12 +77,12 @@ func TestSeriesOfItems(t *testing.T) {
 	t.Error("the items of batches have no series before the first fails")
 }
 
-// TestQuantilesOfDurations: Prometheus guesses within a bucket, so the one of each time has to be near, from a
+// TestDurationBucketResolution: Prometheus guesses within a bucket, so the one of each time has to be near, from a
 // millisecond to the longest that buyers wait.
-func TestQuantilesOfDurations(t *testing.T) {
+func TestDurationBucketResolution(t *testing.T) {
 	for took := .001; took < 10; took *= 1.3 {
 		var read dto.Metric
-		h, _ := NewMetrics(prometheus.NewRegistry()).seconds.WithLabelValues(opReserve).(prometheus.Histogram)
+		h, _ := NewMetrics(prometheus.NewRegistry()).durations.WithLabelValues(opReserve).(prometheus.Histogram)
 		h.Observe(took)
 		if err := h.Write(&read); err != nil {
 			t.Fatal(err)

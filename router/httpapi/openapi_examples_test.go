@@ -15,7 +15,7 @@ import (
 
 // TestOperationExamples validates the example request and response that the API reference shows for each operation.
 func TestOperationExamples(t *testing.T) {
-	doc := loadDoc()
+	doc := loadOpenAPI()
 	for path, item := range doc.Root["paths"].(map[string]any) {
 		for method, value := range item.(map[string]any) {
 			operation, isOperation := value.(map[string]any)
@@ -47,7 +47,7 @@ func TestOperationExamples(t *testing.T) {
 // checkExampleRequest compares the path, query and headers of x-example with the operation's parameters.
 func checkExampleRequest(t *testing.T, path, pointer string) {
 	t.Helper()
-	doc := loadDoc()
+	doc := loadOpenAPI()
 	rawTarget, _ := doc.At(pointer + "/x-example/target")
 	text, _ := rawTarget.(string)
 	target, err := url.Parse(text)
@@ -81,7 +81,7 @@ func checkExampleRequest(t *testing.T, path, pointer string) {
 // checkExampleBodies validates the examples of a request body or response, and returns their number.
 func checkExampleBodies(t *testing.T, pointer string) (examples int) {
 	t.Helper()
-	doc := loadDoc()
+	doc := loadOpenAPI()
 	value, pointer := doc.At(pointer)
 	holder, _ := value.(map[string]any)
 	content, _ := holder["content"].(map[string]any)
@@ -113,7 +113,7 @@ func TestManualIsServed(t *testing.T) {
 		"reference/reservations": `<h2 id="post-v1reservationsidconfirm">POST /v1/reservations/{id}/confirm</h2>`,
 		"operations/backups":     `id="restore-a-backup"`,
 	} {
-		if a := h.do("GET", "/console/"+page+".html", "").want(http.StatusOK); !strings.Contains(string(a.body), want) {
+		if a := h.do("GET", "/console/"+page+".html", "").wantStatus(http.StatusOK); !strings.Contains(string(a.body), want) {
 			t.Errorf("%s lacks %s", page, strconv.Quote(want))
 		}
 	}

@@ -29,11 +29,11 @@ import (
 )
 
 // The tests in this file hold the handlers against openapi.json: every answer
-// that a harness fetches (checkAnswer), the routes, the codes of problems, and
+// that a harness fetches (checkAgainstOpenAPI), the routes, the codes of problems, and
 // the examples.
 
-// loadDoc parses the document once.
-var loadDoc = sync.OnceValue(func() *openapitest.Document {
+// loadOpenAPI parses the document once.
+var loadOpenAPI = sync.OnceValue(func() *openapitest.Document {
 	doc, err := openapitest.Parse(openAPIDocument)
 	if err != nil {
 		panic(err)
@@ -41,28 +41,28 @@ var loadDoc = sync.OnceValue(func() *openapitest.Document {
 	return doc
 })
 
-// docPath is the document's name for a route's path.
-func docPath(path string) string { return strings.Replace(path, "*", "{page}", 1) }
+// openAPIPath is the document's name for a route's path.
+func openAPIPath(path string) string { return strings.Replace(path, "*", "{page}", 1) }
 
 // routeOf finds the route that answered a request.
 func routeOf(r *http.Request) *endpoint {
-	t := newRouteTable(allRoutes(onData(r)), NewMetrics(newRegistry()))
+	t := newRouteTable(allRoutes(isForDataPort(r)), NewMetrics(newRegistry()))
 	found, _, _ := t.find(r.Method, r.URL.EscapedPath())
 	return found
 }
 
-// checkAnswer holds an answer against the document.
-func checkAnswer(t testing.TB, r *http.Request, a *answer) {
+// checkAgainstOpenAPI holds an answer against the document.
+func checkAgainstOpenAPI(t testing.TB, r *http.Request, a *testResponse) {
 	t.Helper()
 	if a.Header.Get(headerRequestID) == "" || a.Header.Get("Cache-Control") != "no-store" {
 		t.Errorf("%s %s: Request-Id or Cache-Control is missing", r.Method, r.URL)
 	}
 	path := ""
 	if route := routeOf(r); route != nil {
-		if route.raw != nil {
+		if route.handleRaw != nil {
 			return
 		}
-		path = docPath(route.path)
+		path = openAPIPath(route.path)
 	}
 	if r.Method != http.MethodHead && a.StatusCode != http.StatusNoContent {
 		length := a.Header.Get("Content-Length")
@@ -70,7 +70,7 @@ func checkAnswer(t testing.TB, r *http.Request, a *answer) {
 			t.Errorf("%s %s: the answer has %d bytes, says %q, and its last line must end: %s", r.Method, r.URL, len(a.body), length, a.body)
 		}
 	}
-	err := loadDoc().Check(openapitest.Answer{Method: r.Method, Path: path, Status: a.StatusCode, Header: a.Header, Body: a.body})
+	err := loadOpenAPI().Check(openapitest.Answer{Method: r.Method, Path: path, Status: a.StatusCode, Header: a.Header, Body: a.body})
 	if err != nil {
 		t.Error(err)
 	} else if path != "" && r.Method != http.MethodHead && a.StatusCode >= http.StatusBadRequest {
@@ -79,7 +79,7 @@ func checkAnswer(t testing.TB, r *http.Request, a *answer) {
 }
 
 // checkErrorCode checks that the operation documents the code of an error response.
-func checkErrorCode(t testing.TB, method, path string, a *answer) {
+func checkErrorCode(t testing.TB, method, path string, a *testResponse) {
 	t.Helper()
 	var problem api.Problem
 	if err := json.Unmarshal(a.body, &problem); err != nil {
@@ -89,10 +89,10 @@ func checkErrorCode(t testing.TB, method, path string, a *answer) {
 	if problem.Code == problems.NotReady && strings.HasPrefix(path, "/v1/") {
 		return // occurs only during an upgrade, and is documented on the upgrade page
 	}
-	if problem.Code == "reservation-expired" && path == ofReservation+"/return" {
+	if problem.Code == "reservation-expired" && path == reservationPath+"/return" {
 		return // only a fake shard does this: real shards reject the return with reservation-not-confirmed
 	}
-	responses, _ := loadDoc().At("/paths/" + openapitest.Escape(path) + "/" + strings.ToLower(method) + "/responses")
+	responses, _ := loadOpenAPI().At("/paths/" + openapitest.Escape(path) + "/" + strings.ToLower(method) + "/responses")
 	if !slices.Contains(documentedCodes(responses.(map[string]any)[strconv.Itoa(a.StatusCode)]), problem.Code) {
 		t.Errorf("%s %s: the description of status %d does not list %s", method, path, a.StatusCode, problem.Code)
 	}
@@ -107,7 +107,7 @@ func documentedCodes(response any) (codes []string) {
 	fields := response.(map[string]any)
 	description := fields["description"]
 	if description == nil {
-		description, _ = loadDoc().At(strings.TrimPrefix(fields["$ref"].(string), "#") + "/description")
+		description, _ = loadOpenAPI().At(strings.TrimPrefix(fields["$ref"].(string), "#") + "/description")
 	}
 	for _, match := range errorCodeItem.FindAllStringSubmatch(description.(string), -1) {
 		codes = append(codes, match[1])
@@ -163,7 +163,7 @@ func TestOpenAPIDescribesEverything(t *testing.T) {
 			checkProperties(name, items)
 		}
 	}
-	components := loadDoc().Root["components"].(map[string]any)
+	components := loadOpenAPI().Root["components"].(map[string]any)
 	for _, kind := range []string{"schemas", "parameters", "headers"} {
 		for name, component := range components[kind].(map[string]any) {
 			wantOneLine(name, component.(map[string]any)["description"])
@@ -209,7 +209,7 @@ func TestOpenAPIDescribesTheWebhook(t *testing.T) {
 		t.Fatalf("delivered %d events: %v", result.Taken, err)
 	}
 
-	doc := loadDoc()
+	doc := loadOpenAPI()
 	if err := doc.CheckSchema(operation+"/requestBody/content/"+openapitest.Escape(header.Get("Content-Type"))+"/schema", body); err != nil {
 		t.Error(err)
 	}
@@ -231,20 +231,20 @@ func TestOpenAPIDescribesTheWebhook(t *testing.T) {
 
 // TestOpenAPIHasEveryRoute compares routes and document, both ways.
 func TestOpenAPIHasEveryRoute(t *testing.T) {
-	doc := loadDoc()
+	doc := loadOpenAPI()
 	seen := make(map[string]bool)
 	for _, data := range []bool{true, false} {
 		for _, r := range allRoutes(data) {
 			if r.op == opPprof && r.path != "/debug/pprof/*" {
 				continue // the document has one entry for all of them
 			}
-			pointer := "/paths/" + openapitest.Escape(docPath(r.path))
+			pointer := "/paths/" + openapitest.Escape(openAPIPath(r.path))
 			op, _ := doc.At(pointer + "/" + strings.ToLower(r.method))
 			if op == nil {
 				t.Errorf("the document lacks %s %s", r.method, r.path)
 				continue
 			}
-			seen[r.method+" "+docPath(r.path)] = true
+			seen[r.method+" "+openAPIPath(r.path)] = true
 			checkOperation(t, doc, &r, op.(map[string]any))
 		}
 	}
@@ -266,7 +266,7 @@ type documentedOperation struct {
 
 // documentedOperations lists the operations under paths, in no particular order.
 func documentedOperations() (all []documentedOperation) {
-	for path, item := range loadDoc().Root["paths"].(map[string]any) {
+	for path, item := range loadOpenAPI().Root["paths"].(map[string]any) {
 		pathItem := item.(map[string]any)
 		for method, op := range pathItem {
 			if method != "servers" {
@@ -288,7 +288,7 @@ func TestOpenAPIStatesThePorts(t *testing.T) {
 		{false, map[string]any{"url": "http://127.0.0.1:8401", "description": "Admin port"}},
 	} {
 		for _, r := range allRoutes(port.data) {
-			name := r.method + " " + docPath(r.path)
+			name := r.method + " " + openAPIPath(r.path)
 			served[name] = append(served[name], port.server)
 		}
 	}
@@ -306,7 +306,7 @@ func TestOpenAPIStatesThePorts(t *testing.T) {
 // TestOpenAPITags checks that each operation has exactly one declared tag, and that each tag is used.
 func TestOpenAPITags(t *testing.T) {
 	used := make(map[any]bool)
-	for _, tag := range loadDoc().Root["tags"].([]any) {
+	for _, tag := range loadOpenAPI().Root["tags"].([]any) {
 		used[tag.(map[string]any)["name"]] = false
 	}
 	for _, op := range documentedOperations() {
@@ -334,7 +334,7 @@ func checkOperation(t *testing.T, doc *openapitest.Document, r *route, op map[st
 		t.Errorf("%s %s is %s, the document says %v", r.method, r.path, r.op, op["operationId"])
 	}
 	role, _ := json.Marshal(op["security"])
-	if want := `[{"token":["` + string(r.role) + `"]}]`; string(role) != want && (string(role) != "null" || r.role != everybody) {
+	if want := `[{"token":["` + string(r.role) + `"]}]`; string(role) != want && (string(role) != "null" || r.role != rolePublic) {
 		t.Errorf("%s needs %s, the document says %s", r.op, want, role)
 	}
 	var query []string
@@ -349,15 +349,15 @@ func checkOperation(t *testing.T, doc *openapitest.Document, r *route, op map[st
 			query = append(query, m["name"].(string))
 		}
 	}
-	if !slices.Equal(query, r.query) {
-		t.Errorf("%s takes the parameters %v, the document says %v", r.path, r.query, query)
+	if !slices.Equal(query, r.queryParams) {
+		t.Errorf("%s takes the parameters %v, the document says %v", r.path, r.queryParams, query)
 	}
 }
 
 // TestOpenAPIIsComplete checks what linters of such documents ask for: no name twice, a license, an answer
 // to a wrong request for each operation, and no component that nothing refers to.
 func TestOpenAPIIsComplete(t *testing.T) {
-	doc := loadDoc()
+	doc := loadOpenAPI()
 	if !jsontext.Value(openAPIDocument).IsValid() {
 		t.Error("some name occurs twice in an object")
 	}
@@ -389,7 +389,7 @@ func TestOpenAPIIsComplete(t *testing.T) {
 
 // TestOpenAPIHasEveryCode compares the table of problems with the document.
 func TestOpenAPIHasEveryCode(t *testing.T) {
-	v, _ := loadDoc().At("/components/schemas/ProblemCode/enum")
+	v, _ := loadOpenAPI().At("/components/schemas/ProblemCode/enum")
 	var listed, table []string
 	for _, code := range v.([]any) {
 		listed = append(listed, code.(string))
@@ -407,7 +407,7 @@ func TestOpenAPIHasEveryCode(t *testing.T) {
 // TestOpenAPIExamples holds the examples against their schemas and, when they
 // are bodies of requests, against the handlers.
 func TestOpenAPIExamples(t *testing.T) {
-	doc := loadDoc()
+	doc := loadOpenAPI()
 	examples := 0
 	for name, schema := range doc.Root["components"].(map[string]any)["schemas"].(map[string]any) {
 		list, _ := schema.(map[string]any)["examples"].([]any)
@@ -429,14 +429,14 @@ func TestOpenAPIExamples(t *testing.T) {
 	body, _ := doc.At("/components/schemas/ReserveRequest/examples")
 	for _, example := range body.([]any) {
 		text, _ := json.Marshal(example)
-		h.do("POST", "/v1/reservations", string(text)).want(http.StatusCreated)
+		h.do("POST", "/v1/reservations", string(text)).wantStatus(http.StatusCreated)
 	}
 }
 
 // TestOpenAPIIsServed fetches it.
 func TestOpenAPIIsServed(t *testing.T) {
 	h := newHarness(t)
-	if a := h.do("GET", "/openapi.json", "").want(http.StatusOK); !bytes.Equal(a.body, openAPIDocument) {
+	if a := h.do("GET", "/openapi.json", "").wantStatus(http.StatusOK); !bytes.Equal(a.body, openAPIDocument) {
 		t.Error("another document was served")
 	}
 }
@@ -456,7 +456,7 @@ func TestOpenAPIHasEveryField(t *testing.T) {
 		"Restored": api.Restored{}, "Event": api.Event{}, "EventData": api.EventData{}, "PurchaseTokenRequest": api.PurchaseTokenRequest{}, "PurchaseToken": api.PurchaseToken{}, "Admission": api.Admission{},
 		"Token": api.Token{}, "Tokens": api.Tokens{}, "PutTokenRequest": api.PutTokenRequest{}, "Explanation": api.Explanation{}, "Explanations": api.Explanations{},
 	} {
-		schema, _ := loadDoc().At("/components/schemas/" + name)
+		schema, _ := loadOpenAPI().At("/components/schemas/" + name)
 		properties, _ := schema.(map[string]any)["properties"].(map[string]any)
 		required, _ := schema.(map[string]any)["required"].([]any)
 		fields := make(map[string]bool)
@@ -481,22 +481,22 @@ func TestOpenAPIHasEveryField(t *testing.T) {
 	}
 }
 
-// goodRequests are requests that are valid, one for each operation with a router
+// validRequests are requests that are valid, one for each operation with a router
 // or a body behind it.
-var goodRequests = []struct{ method, path, body string }{
-	{"POST", "/v1/reservations", oneDemo},
-	{"POST", "/v1/reservations/batch", `{"reservations":[` + oneDemo + `]}`},
+var validRequests = []struct{ method, path, body string }{
+	{"POST", "/v1/reservations", reserveOneDemo},
+	{"POST", "/v1/reservations/batch", `{"reservations":[` + reserveOneDemo + `]}`},
 	{"POST", "/v1/reservations/cancel", `{"idempotency_key":"order-1"}`},
 	{"POST", "/v1/waitlist", `{"sku":"demo","quantity":1,"buyer_id":"ann"}`},
-	{"GET", "/v1/reservations/" + anID, ""},
-	{"POST", "/v1/reservations/" + anID + "/confirm", ""},
-	{"POST", "/v1/reservations/" + anID + "/cancel", ""},
-	{"POST", "/v1/reservations/" + anID + "/extend", `{"ttl_seconds":1}`},
-	{"POST", "/v1/reservations/" + anID + "/change", `{"ttl_seconds":1}`},
-	{"POST", "/v1/reservations/" + anID + "/exchange", `{"lines":[{"sku":"demo","quantity":1}]}`},
-	{"POST", "/v1/reservations/" + anID + "/return", ""},
-	{"POST", "/v1/reservations/" + anID + "/ship", ""},
-	{"POST", "/v1/actions/batch", `{"actions":[{"op":"cancel","id":"` + anID + `"}]}`},
+	{"GET", "/v1/reservations/" + unknownReservationID, ""},
+	{"POST", "/v1/reservations/" + unknownReservationID + "/confirm", ""},
+	{"POST", "/v1/reservations/" + unknownReservationID + "/cancel", ""},
+	{"POST", "/v1/reservations/" + unknownReservationID + "/extend", `{"ttl_seconds":1}`},
+	{"POST", "/v1/reservations/" + unknownReservationID + "/change", `{"ttl_seconds":1}`},
+	{"POST", "/v1/reservations/" + unknownReservationID + "/exchange", `{"lines":[{"sku":"demo","quantity":1}]}`},
+	{"POST", "/v1/reservations/" + unknownReservationID + "/return", ""},
+	{"POST", "/v1/reservations/" + unknownReservationID + "/ship", ""},
+	{"POST", "/v1/actions/batch", `{"actions":[{"op":"cancel","id":"` + unknownReservationID + `"}]}`},
 	{"GET", "/v1/skus/demo/availability", ""},
 	{"GET", "/v1/skus/demo/admission", ""},
 	{"POST", "/v1/availability", `{"skus":["demo"]}`},
@@ -507,7 +507,7 @@ var goodRequests = []struct{ method, path, body string }{
 	{"GET", "/v1/skus", ""},
 	{"GET", "/v1/skus/demo", ""},
 	{"GET", "/v1/skus/demo/reservations", ""},
-	{"POST", "/v1/skus/demo/reservations/" + anID + "/release", `{"reason":"x"}`},
+	{"POST", "/v1/skus/demo/reservations/" + unknownReservationID + "/release", `{"reason":"x"}`},
 	{"PUT", "/v1/skus/demo", `{}`},
 	{"DELETE", "/v1/skus/demo", ""},
 	{"POST", "/v1/skus/import", `{"sku":"a","on_hand":1}`},
@@ -551,25 +551,25 @@ var goodRequests = []struct{ method, path, body string }{
 	{"POST", "/v1/bulk/undo", `{"id":"x"}`},
 }
 
-// TestEveryOperationFails sends a valid request to every operation while the
+// TestEveryOperationDocumentsItsErrors sends a valid request to every operation while the
 // router fails in each way. The harness checks that the document lists what
 // comes out; a bad header must be refused everywhere.
-func TestEveryOperationFails(t *testing.T) {
+func TestEveryOperationDocumentsItsErrors(t *testing.T) {
 	reached := make(map[string]bool)
-	for _, row := range goodRequests {
+	for _, row := range validRequests {
 		h := newHarness(t)
-		h.do(row.method, row.path, row.body, "Idempotency-Key: k", "X-Timeout-Ms: x").problem(http.StatusBadRequest, problems.Invalid)
-		if h.asked() != 2 {
+		h.do(row.method, row.path, row.body, "Idempotency-Key: k", "X-Timeout-Ms: x").wantProblem(http.StatusBadRequest, problems.Invalid)
+		if h.shardRequestCount() != 2 {
 			t.Errorf("%s %s reached a shard", row.method, row.path)
 		}
 		if row.method != http.MethodGet {
-			h.do(row.method, row.path, row.body, "Sec-Fetch-Site: cross-site").problem(http.StatusForbidden, problems.CrossOrigin)
+			h.do(row.method, row.path, row.body, "Sec-Fetch-Site: cross-site").wantProblem(http.StatusForbidden, problems.CrossOrigin)
 		}
 		for _, err := range []error{nil, &router.Unavailable{Shard: 1}, &router.UnknownOutcome{Shard: 1}, errors.New("a bug")} {
-			h.fail = err
+			h.injectedErr = err
 			headers := []string{"Idempotency-Key: k"}
 			if strings.HasSuffix(row.path, "/batch") || strings.HasSuffix(row.path, "/import") {
-				headers, h.fail = nil, nil // only its items fail
+				headers, h.injectedErr = nil, nil // only its items fail
 			}
 			h.do(row.method, row.path, row.body, headers...)
 		}

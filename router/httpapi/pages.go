@@ -23,8 +23,8 @@ var pagesHTML string
 // pageTemplates are the page of a problem and the index of problems.
 var pageTemplates = template.Must(template.New("").Parse(pagesHTML))
 
-// opsPages are the pages of the ops port for people.
-var opsPages = api.Pages{Pages: []api.Page{
+// adminPages are the pages of the ops port for people.
+var adminPages = api.Pages{Pages: []api.Page{
 	{Path: "/v1/cluster", About: "status of the nodes and shards"},
 	{Path: "/v1/cluster/operations", About: "pending cluster operations"},
 	{Path: "/v1/skus", About: "SKUs and their stock levels"},
@@ -36,27 +36,27 @@ var opsPages = api.Pages{Pages: []api.Page{
 	{Path: "/debug/pprof/", About: "Go runtime profiles"},
 }}
 
-// problemPage is GET /problems/{code}.
-func problemPage(c *call) error {
-	e, ok := problems.Explain(c.args[0])
+// getProblemPage is GET /problems/{code}.
+func getProblemPage(c *call) error {
+	e, ok := problems.Explain(c.pathArgs[0])
 	if !ok {
-		return &problems.Error{Code: problems.NoPath, Detail: "unknown error code " + strconv.Quote(c.args[0]) + ". GET /problems lists all codes"}
+		return &problems.Error{Code: problems.NoPath, Detail: "unknown error code " + strconv.Quote(c.pathArgs[0]) + ". GET /problems lists all codes"}
 	}
-	return c.show("problem", e)
+	return c.writeJSONOrHTML("problem", e)
 }
 
-// problemIndex is GET /problems.
-func problemIndex(c *call) error {
-	return c.show("problems", api.Explanations{Problems: problems.All()})
+// listProblems is GET /problems.
+func listProblems(c *call) error {
+	return c.writeJSONOrHTML("problems", api.Explanations{Problems: problems.All()})
 }
 
-// show answers with a document: as JSON, or by the template of that name when the client names
+// writeJSONOrHTML answers with a document: as JSON, or by the template of that name when the client names
 // HTML first, as browsers do.
-func (c *call) show(name string, doc any) error {
+func (c *call) writeJSONOrHTML(templateName string, doc any) error {
 	if !c.wantsHTML() {
-		return c.answer(doc, nil)
+		return c.writeJSONOrFail(doc, nil)
 	}
-	return c.html(name, doc)
+	return c.writeHTML(templateName, doc)
 }
 
 // wantsHTML reports whether the client names HTML before JSON.
@@ -71,8 +71,8 @@ func (q *request) wantsHTML() bool {
 //go:embed openapi.json
 var openAPIDocument []byte
 
-// openAPI is GET /openapi.json.
-func openAPI(c *call) error {
+// serveOpenAPI is GET /openapi.json.
+func serveOpenAPI(c *call) error {
 	c.out = append(c.out[:0], openAPIDocument...)
 	c.write(http.StatusOK, jsonType)
 	return nil

@@ -13,55 +13,55 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// TestFailures: who may try again is told when, and a bug is logged once.
-func TestFailures(t *testing.T) {
+// TestRetryAfterAndInternalErrorLog: who may try again is told when, and a bug is logged once.
+func TestRetryAfterAndInternalErrorLog(t *testing.T) {
 	h := newHarness(t)
-	h.fail = &router.Unavailable{Reason: shardrpc.ReasonNotLeader}
-	a := h.do("POST", "/v1/reservations", oneDemo)
-	if a.problem(http.StatusServiceUnavailable, problems.ShardUnavailable); a.Header.Get("Retry-After") != "1" || h.log.Len() > 0 {
+	h.injectedErr = &router.Unavailable{Reason: shardrpc.ReasonNotLeader}
+	a := h.do("POST", "/v1/reservations", reserveOneDemo)
+	if a.wantProblem(http.StatusServiceUnavailable, problems.ShardUnavailable); a.Header.Get("Retry-After") != "1" || h.log.Len() > 0 {
 		t.Errorf("%v, logged %s", a.Header, h.log)
 	}
-	h.fail = errors.New("a bug")
-	h.do("POST", "/v1/reservations", oneDemo).problem(http.StatusInternalServerError, problems.Internal)
+	h.injectedErr = errors.New("a bug")
+	h.do("POST", "/v1/reservations", reserveOneDemo).wantProblem(http.StatusInternalServerError, problems.Internal)
 	if logged := strings.Count(h.log.String(), "level=ERROR"); logged != 1 {
 		t.Errorf("%d lines in the log: %s", logged, h.log)
 	}
 }
 
-// TestUnknownWithKey: with a key the same request may be sent again.
-func TestUnknownWithKey(t *testing.T) {
+// TestUnknownOutcomeRetryAdvice: with a key the same request may be sent again.
+func TestUnknownOutcomeRetryAdvice(t *testing.T) {
 	h := newHarness(t)
-	h.fail = &router.UnknownOutcome{Shard: 1}
+	h.injectedErr = &router.UnknownOutcome{Shard: 1}
 	for _, row := range []struct {
 		target, body string
 		headers      []string
-		repeatable   bool
+		safeToRetry  bool
 	}{
-		{"/v1/reservations", oneDemo, []string{"Idempotency-Key: k"}, true},
-		{"/v1/reservations", oneDemo, nil, false},
-		{"/v1/reservations/" + anID + "/confirm", "", nil, true},
-		{"/v1/reservations/" + anID + "/return", "", nil, false},
+		{"/v1/reservations", reserveOneDemo, []string{"Idempotency-Key: k"}, true},
+		{"/v1/reservations", reserveOneDemo, nil, false},
+		{"/v1/reservations/" + unknownReservationID + "/confirm", "", nil, true},
+		{"/v1/reservations/" + unknownReservationID + "/return", "", nil, false},
 		{"/v1/skus/demo/adjust", `{"delta":1,"reason":"x"}`, nil, false},
 		{"/v1/skus/demo/restock", `{"quantity":1}`, []string{"Idempotency-Key: k"}, true},
 		{"/v1/skus/demo/pause", "", nil, true},
 	} {
-		p := h.do("POST", row.target, row.body, row.headers...).problem(504, problems.UnknownOutcome)
-		if repeatable := !strings.Contains(p.Detail, "may apply it twice"); repeatable != row.repeatable || !p.Retryable {
+		p := h.do("POST", row.target, row.body, row.headers...).wantProblem(504, problems.UnknownOutcome)
+		if safeToRetry := !strings.Contains(p.Detail, "may apply it twice"); safeToRetry != row.safeToRetry || !p.Retryable {
 			t.Errorf("%s: %s", row.target, p.Detail)
 		}
 	}
 }
 
-// TestPages fetches the page of every row in every form, on both ports.
-func TestPages(t *testing.T) {
+// TestProblemPages fetches the page of every row in every form, on both ports.
+func TestProblemPages(t *testing.T) {
 	for _, data := range []bool{false, true} {
 		h := newHarness(t)
 		if data {
-			h.ops = h.data
+			h.admin = h.data
 		}
 		for _, e := range problems.All() {
 			var got api.Explanation
-			h.do("GET", "/problems/"+e.Code, "").want(http.StatusOK).decode(&got)
+			h.do("GET", "/problems/"+e.Code, "").wantStatus(http.StatusOK).decode(&got)
 			if got != e {
 				t.Errorf("got %+v, want %+v", got, e)
 			}
@@ -70,18 +70,18 @@ func TestPages(t *testing.T) {
 					t.Errorf("%s: %q explains nothing", e.Code, text)
 				}
 			}
-			page := string(h.do("GET", "/problems/"+e.Code, "", "Accept: text/html").want(http.StatusOK).body)
+			page := string(h.do("GET", "/problems/"+e.Code, "", "Accept: text/html").wantStatus(http.StatusOK).body)
 			if !strings.Contains(page, "<h1>") || !strings.Contains(page, e.Code) {
 				t.Errorf("%s as HTML: %s", e.Code, page)
 			}
 		}
 		var index api.Explanations
-		h.do("GET", "/problems", "").want(http.StatusOK).decode(&index)
+		h.do("GET", "/problems", "").wantStatus(http.StatusOK).decode(&index)
 		if !slices.Equal(index.Problems, problems.All()) {
 			t.Errorf("the index has %d problems", len(index.Problems))
 		}
-		h.do("GET", "/problems", "", "Accept: text/html").want(http.StatusOK)
-		h.do("GET", "/problems/none", "").problem(http.StatusNotFound, problems.NoPath)
+		h.do("GET", "/problems", "", "Accept: text/html").wantStatus(http.StatusOK)
+		h.do("GET", "/problems/none", "").wantProblem(http.StatusNotFound, problems.NoPath)
 	}
 }
 
@@ -90,16 +90,16 @@ func TestPages(t *testing.T) {
 func TestPageIndex(t *testing.T) {
 	h := newHarness(t)
 	var index api.Pages
-	h.do("GET", "/", "").want(http.StatusOK).decode(&index)
-	html := string(h.do("GET", "/", "", "Accept: text/html,*/*;q=0.8").want(http.StatusOK).body)
+	h.do("GET", "/", "").wantStatus(http.StatusOK).decode(&index)
+	html := string(h.do("GET", "/", "", "Accept: text/html,*/*;q=0.8").wantStatus(http.StatusOK).body)
 	for _, p := range index.Pages {
 		path, _, _ := strings.Cut(p.Path, "#") // browsers do not send the fragment
-		h.do("GET", path, "").want(http.StatusOK)
+		h.do("GET", path, "").wantStatus(http.StatusOK)
 	}
 	for _, attribute := range []string{`src="`, `href="console/`} {
 		for _, rest := range strings.Split(html, attribute)[1:] {
 			file, _, _ := strings.Cut(rest, `"`)
-			h.do("GET", "/console/"+strings.TrimPrefix(file, "console/"), "").want(http.StatusOK)
+			h.do("GET", "/console/"+strings.TrimPrefix(file, "console/"), "").wantStatus(http.StatusOK)
 		}
 	}
 	if len(index.Pages) < 5 {
@@ -107,13 +107,13 @@ func TestPageIndex(t *testing.T) {
 	}
 }
 
-// TestShow covers the choice of a page's form.
-func TestShow(t *testing.T) {
+// TestContentNegotiation covers the choice of a page's form.
+func TestContentNegotiation(t *testing.T) {
 	for accept, html := range map[string]bool{
 		"": false, "*/*": false, "application/json, text/html;q=0.5, */*": false,
 		"text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8": true, "text/html, application/json": true,
 	} {
-		a := newHarness(t).do("GET", "/problems", "", "Accept: "+accept).want(http.StatusOK)
+		a := newHarness(t).do("GET", "/problems", "", "Accept: "+accept).wantStatus(http.StatusOK)
 		if got := a.Header.Get(headerContentType); strings.HasPrefix(got, htmlType) != html {
 			t.Errorf("%q: %s", accept, got)
 		}

@@ -36,168 +36,168 @@ type Config struct {
 }
 
 // New gives the handlers of both ports. That of the data port is an edge.Handler too.
-func New(c Config) (data, ops http.Handler) {
-	all := opsRoutes
+func New(c Config) (data, admin http.Handler) {
+	routes := adminRoutes
 	if c.Backups != nil {
-		all = append(all[:len(all):len(all)], backupRoutes...)
+		routes = append(routes[:len(routes):len(routes)], backupRoutes...)
 	}
 	if c.Demo != nil {
-		all = append(all[:len(all):len(all)], route{method: "POST", path: "/v1/demo/{node}/{what}", op: "demo", role: admin, raw: func(c *call) { c.Demo.ServeHTTP(c.w, c.r) }})
+		routes = append(routes[:len(routes):len(routes)], route{method: "POST", path: "/v1/demo/{node}/{what}", op: "demo", role: roleAdmin, handleRaw: func(c *call) { c.Demo.ServeHTTP(c.w, c.r) }})
 	}
-	dataApp, adminApp := newApp(c, dataRoutes), newApp(c, all)
-	dataApp.port, dataApp.other = "data port", adminApp
-	adminApp.port, adminApp.other = "admin port", dataApp
-	return dataApp, adminApp
+	dataHandler, adminHandler := newPortHandler(c, dataRoutes), newPortHandler(c, routes)
+	dataHandler.portName, dataHandler.otherPort = "data port", adminHandler
+	adminHandler.portName, adminHandler.otherPort = "admin port", dataHandler
+	return dataHandler, adminHandler
 }
 
-func newApp(c Config, routes []route) *app {
-	a := &app{Config: c, routes: newRouteTable(routes, c.Metrics), origins: http.NewCrossOriginProtection(), strangers: rejectlog.NewLog(c.Log)}
+func newPortHandler(c Config, routes []route) *portHandler {
+	a := &portHandler{Config: c, routes: newRouteTable(routes, c.Metrics), originGuard: http.NewCrossOriginProtection(), deniedClients: rejectlog.NewLog(c.Log)}
 	if c.Router != nil {
-		a.ids = c.Router.IDs()
+		a.idCodec = c.Router.IDs()
 	}
 	return a
 }
 
 // Operations that other tables name too.
 const (
-	opReserve      = "reserve"
-	opReserveBatch = "reserve_batch"
-	opWait         = "join_waitlist"
-	opGet          = "get_reservation"
-	opConfirm      = "confirm"
-	opCancel       = "cancel"
-	opChange       = "change"
-	opExchange     = "exchange"
-	opReturn       = "return"
-	opShip         = "ship"
-	opShipSKU      = "ship_sku"
-	opDeleteSKU    = "delete_sku"
-	opPutSKU       = "put_sku"
-	opImport       = "import_skus"
-	opStopSales    = "stop_sales"
-	opBulk         = "change_skus"
-	opPprof        = "pprof"
-	opBackup       = "backup"
+	opReserve        = "reserve"
+	opReserveBatch   = "reserve_batch"
+	opJoinWaitlist   = "join_waitlist"
+	opGetReservation = "get_reservation"
+	opConfirm        = "confirm"
+	opCancel         = "cancel"
+	opChange         = "change"
+	opExchange       = "exchange"
+	opReturn         = "return"
+	opShip           = "ship"
+	opShipSKU        = "ship_sku"
+	opDeleteSKU      = "delete_sku"
+	opPutSKU         = "put_sku"
+	opImport         = "import_skus"
+	opStopSales      = "stop_sales"
+	opBulk           = "change_skus"
+	opPprof          = "pprof"
+	opBackup         = "backup"
 )
 
 // What a token must have for an operation, or everybody, who needs none.
 const (
-	everybody = clusterconfig.Role("everybody")
+	rolePublic = clusterconfig.Role("everybody")
 
-	read  = clusterconfig.RoleRead
-	sell  = clusterconfig.RoleSell
-	stock = clusterconfig.RoleStock
-	admin = clusterconfig.RoleAdmin
+	roleRead  = clusterconfig.RoleRead
+	roleSell  = clusterconfig.RoleSell
+	roleStock = clusterconfig.RoleStock
+	roleAdmin = clusterconfig.RoleAdmin
 )
 
 const (
-	ofReservation = "/v1/reservations/{id}"
-	ofSKU         = "/v1/skus/{sku}"
-	ofNode        = "/v1/cluster/nodes/{node}"
-	ofToken       = "/v1/cluster/tokens/{token}"
+	reservationPath = "/v1/reservations/{id}"
+	skuPath         = "/v1/skus/{sku}"
+	nodePath        = "/v1/cluster/nodes/{node}"
+	tokenPath       = "/v1/cluster/tokens/{token}"
 )
 
 // dataRoutes are the operations of the data port. The pages that explain problems are on both ports, so that a
 // relative type leads to its page.
 var dataRoutes = []route{
-	{method: "POST", path: "/v1/reservations", op: opReserve, role: sell, sees: true, waits: true, async: true, handle: with(reserve)},
-	{method: "POST", path: "/v1/reservations/batch", op: opReserveBatch, role: sell, sees: true, waits: true, body: list, handle: with(reserveBatch)},
-	{method: "POST", path: "/v1/reservations/cancel", op: "cancel_key", role: sell, sees: true, repeatable: true, handle: with(cancelKey)},
-	{method: "POST", path: "/v1/waitlist", op: opWait, role: sell, sees: true, handle: with(joinWaitlist)},
-	{method: "GET", path: ofReservation, op: opGet, role: read, sees: true, handle: getReservation},
-	{method: "POST", path: ofReservation + "/confirm", op: opConfirm, role: sell, sees: true, async: true, repeatable: true, body: optional, handle: with(confirm)},
-	{method: "POST", path: ofReservation + "/cancel", op: opCancel, role: sell, sees: true, async: true, repeatable: true, body: optional, handle: with(cancel)},
-	{method: "POST", path: ofReservation + "/extend", op: "extend", role: sell, sees: true, async: true, repeatable: true, handle: with(extend)},
-	{method: "POST", path: ofReservation + "/change", op: opChange, role: sell, sees: true, async: true, needsKey: true, handle: with(change)},
-	{method: "POST", path: ofReservation + "/exchange", op: opExchange, role: sell, sees: true, async: true, needsKey: true, handle: with(exchange)},
-	{method: "POST", path: ofReservation + "/return", op: opReturn, role: sell, sees: true, async: true, body: optional, handle: with(giveBack)},
-	{method: "POST", path: ofReservation + "/ship", op: opShip, role: sell, sees: true, async: true, repeatable: true, body: optional, handle: with(ship)},
-	{method: "POST", path: "/v1/actions/batch", op: "actions_batch", role: sell, sees: true, body: list, handle: with(actions)},
-	{method: "GET", path: ofSKU + "/availability", op: "availability", role: read, async: true, query: []string{"consistency"}, handle: availability},
-	{method: "POST", path: "/v1/availability", op: "availabilities", role: read, sees: true, repeatable: true, handle: with(availabilities)},
-	{method: "GET", path: "/v1/availability", op: "list_availability", role: read, sees: true, query: []string{"prefix", "limit", "cursor"}, handle: listAvailability},
-	{method: "GET", path: ofSKU + "/admission", op: "admission", role: read, async: true, handle: admission},
-	{method: "POST", path: "/v1/tokens", op: "create_purchase_token", role: sell, sees: true, async: true, repeatable: true, handle: with(purchaseToken)},
-	{method: "GET", path: "/v1/nodes", op: "nodes", role: read, sees: true, handle: nodes}, // clients need it, whatever they sell
-	{method: "GET", path: "/v1/events", op: "events", role: read, sees: true, waits: true, query: []string{"after", "sku"}, handle: streamEvents},
-	{method: "GET", path: "/problems", op: "list_problems", role: everybody, handle: problemIndex},
-	{method: "GET", path: "/problems/{code}", op: "get_problem", role: everybody, handle: problemPage},
+	{method: "POST", path: "/v1/reservations", op: opReserve, role: roleSell, checksSKUPrefix: true, noDefaultTimeout: true, async: true, handle: withBody(reserve)},
+	{method: "POST", path: "/v1/reservations/batch", op: opReserveBatch, role: roleSell, checksSKUPrefix: true, noDefaultTimeout: true, body: bodyBatch, handle: withBody(reserveBatch)},
+	{method: "POST", path: "/v1/reservations/cancel", op: "cancel_key", role: roleSell, checksSKUPrefix: true, idempotent: true, handle: withBody(cancelByIdempotencyKey)},
+	{method: "POST", path: "/v1/waitlist", op: opJoinWaitlist, role: roleSell, checksSKUPrefix: true, handle: withBody(joinWaitlist)},
+	{method: "GET", path: reservationPath, op: opGetReservation, role: roleRead, checksSKUPrefix: true, handle: getReservation},
+	{method: "POST", path: reservationPath + "/confirm", op: opConfirm, role: roleSell, checksSKUPrefix: true, async: true, idempotent: true, body: bodyOptionalJSON, handle: withBody(confirmReservation)},
+	{method: "POST", path: reservationPath + "/cancel", op: opCancel, role: roleSell, checksSKUPrefix: true, async: true, idempotent: true, body: bodyOptionalJSON, handle: withBody(cancelReservation)},
+	{method: "POST", path: reservationPath + "/extend", op: "extend", role: roleSell, checksSKUPrefix: true, async: true, idempotent: true, handle: withBody(extendReservation)},
+	{method: "POST", path: reservationPath + "/change", op: opChange, role: roleSell, checksSKUPrefix: true, async: true, requiresKey: true, handle: withBody(changeReservation)},
+	{method: "POST", path: reservationPath + "/exchange", op: opExchange, role: roleSell, checksSKUPrefix: true, async: true, requiresKey: true, handle: withBody(exchangeUnits)},
+	{method: "POST", path: reservationPath + "/return", op: opReturn, role: roleSell, checksSKUPrefix: true, async: true, body: bodyOptionalJSON, handle: withBody(returnUnits)},
+	{method: "POST", path: reservationPath + "/ship", op: opShip, role: roleSell, checksSKUPrefix: true, async: true, idempotent: true, body: bodyOptionalJSON, handle: withBody(shipReservation)},
+	{method: "POST", path: "/v1/actions/batch", op: "actions_batch", role: roleSell, checksSKUPrefix: true, body: bodyBatch, handle: withBody(applyActionBatch)},
+	{method: "GET", path: skuPath + "/availability", op: "availability", role: roleRead, async: true, queryParams: []string{"consistency"}, handle: getAvailability},
+	{method: "POST", path: "/v1/availability", op: "availabilities", role: roleRead, checksSKUPrefix: true, idempotent: true, handle: withBody(getAvailabilities)},
+	{method: "GET", path: "/v1/availability", op: "list_availability", role: roleRead, checksSKUPrefix: true, queryParams: []string{"prefix", "limit", "cursor"}, handle: listAvailability},
+	{method: "GET", path: skuPath + "/admission", op: "admission", role: roleRead, async: true, handle: getAdmission},
+	{method: "POST", path: "/v1/tokens", op: "create_purchase_token", role: roleSell, checksSKUPrefix: true, async: true, idempotent: true, handle: withBody(createPurchaseToken)},
+	{method: "GET", path: "/v1/nodes", op: "nodes", role: roleRead, checksSKUPrefix: true, handle: listNodes}, // clients need it, whatever they sell
+	{method: "GET", path: "/v1/events", op: "events", role: roleRead, checksSKUPrefix: true, noDefaultTimeout: true, queryParams: []string{"after", "sku"}, handle: streamEvents},
+	{method: "GET", path: "/problems", op: "list_problems", role: rolePublic, handle: listProblems},
+	{method: "GET", path: "/problems/{code}", op: "get_problem", role: rolePublic, handle: getProblemPage},
 }
 
-// opsRoutes are those of the ops port.
-var opsRoutes = []route{
-	{method: "GET", path: "/v1/skus", op: "list_skus", role: read, sees: true, query: []string{"prefix", "limit", "cursor", "with", "top", "search", "filter", "time_zone"}, handle: listSKUs},
-	{method: "POST", path: "/v1/bulk", op: opBulk, role: stock, sees: true, query: []string{"dry_run"}, waits: true, repeatable: true, body: list, handle: with(changeMany)},
-	{method: "POST", path: "/v1/bulk/undo", op: "undo_change", role: admin, sees: true, waits: true, repeatable: true, handle: with(undoMany)},
-	{method: "POST", path: "/v1/skus/import", op: opImport, role: admin, query: importParameters, waits: true, body: table, handle: importSKUs},
-	{method: "GET", path: ofSKU, op: "get_sku", role: read, query: []string{"consistency"}, handle: getSKU},
-	{method: "PUT", path: ofSKU, op: opPutSKU, role: admin, state: stateOfSKU, handle: with(putSKU)},
-	{method: "PATCH", path: ofSKU, op: "patch_sku", role: admin, repeatable: true, state: stateOfSKU, handle: with(patchSKU)},
-	{method: "DELETE", path: ofSKU, op: opDeleteSKU, role: admin, repeatable: true, body: optional, state: stateOfSKU, handle: with(deleteSKU)},
-	{method: "POST", path: ofSKU + "/restock", op: "restock", role: admin, needsKey: true, state: stateOfSKU, handle: with(restock)},
-	{method: "POST", path: ofSKU + "/adjust", op: "adjust", role: admin, state: stateOfSKU, handle: with(adjust)},
-	{method: "POST", path: ofSKU + "/move", op: "move", role: stock, state: stateOfSKU, handle: with(move)},
-	{method: "POST", path: ofSKU + "/count", op: "count", role: stock, needsKey: true, state: stateOfSKU, handle: with(countSKU)},
-	{method: "POST", path: "/v1/counts/batch", op: "counts_batch", role: stock, sees: true, body: list, handle: with(counts)},
-	{method: "POST", path: ofSKU + "/ship", op: opShipSKU, role: stock, repeatable: true, state: stateOfSKU, handle: with(shipSKU)},
-	{method: "POST", path: ofSKU + "/pause", op: "pause", role: admin, repeatable: true, body: optional, state: stateOfSKU, handle: with(setPaused(true))},
-	{method: "POST", path: ofSKU + "/resume", op: "resume", role: admin, repeatable: true, body: optional, state: stateOfSKU, handle: with(setPaused(false))},
-	{method: "GET", path: ofSKU + "/availability", op: "availability", role: read, async: true, query: []string{"consistency"}, handle: availability},
-	{method: "GET", path: ofSKU + "/buyers/{buyer}", op: "get_buyer", role: read, handle: getBuyer},
-	{method: "DELETE", path: ofSKU + "/buyers/{buyer}", op: "reset_buyer", role: admin, repeatable: true, body: optional, state: stateOfBuyer, handle: with(resetBuyer)},
-	{method: "POST", path: "/v1/buyers/erase", op: "erase_buyer", role: admin, repeatable: true, handle: with(eraseBuyer)},
-	{method: "GET", path: ofReservation, op: opGet, role: read, sees: true, handle: getReservation},
-	{method: "GET", path: "/v1/reservations", op: "find_reservations", role: read, query: []string{"buyer", "key", "reference", "preorders", "sku", "limit", "cursor", "ended", "spelling"}, handle: findReservations},
-	{method: "GET", path: ofSKU + "/audit", op: "audit", role: read, handle: audit},
-	{method: "GET", path: ofSKU + "/history", op: "get_history", role: read, query: []string{"since", "until", "step"}, handle: getHistory},
-	{method: "GET", path: "/v1/sales", op: "list_sales", role: read, query: []string{"since", "until", "limit", "cursor"}, waits: true, handle: listSales},
-	{method: "POST", path: "/v1/stock", op: "get_skus", role: read, sees: true, repeatable: true, handle: with(getSKUs)},
-	{method: "GET", path: "/v1/diary", op: "list_notes", role: read, query: []string{"since", "until", "sku", "limit", "cursor"}, handle: getDiary},
-	{method: "GET", path: ofSKU + "/reservations", op: "list_reservations", role: read, query: []string{"buyer", "key", "older_than", "limit", "cursor"}, handle: listReservations},
-	{method: "POST", path: ofSKU + "/reservations/{id}/release", op: "release", role: admin, repeatable: true, state: stateOfReservation, handle: with(release)},
+// adminRoutes are those of the ops port.
+var adminRoutes = []route{
+	{method: "GET", path: "/v1/skus", op: "list_skus", role: roleRead, checksSKUPrefix: true, queryParams: []string{"prefix", "limit", "cursor", "with", "top", "search", "filter", "time_zone"}, handle: listSKUs},
+	{method: "POST", path: "/v1/bulk", op: opBulk, role: roleStock, checksSKUPrefix: true, queryParams: []string{"dry_run"}, noDefaultTimeout: true, idempotent: true, body: bodyBatch, handle: withBody(changeSKUsInBulk)},
+	{method: "POST", path: "/v1/bulk/undo", op: "undo_change", role: roleAdmin, checksSKUPrefix: true, noDefaultTimeout: true, idempotent: true, handle: withBody(undoBulkChange)},
+	{method: "POST", path: "/v1/skus/import", op: opImport, role: roleAdmin, queryParams: importParameters, noDefaultTimeout: true, body: bodyStockFile, handle: importSKUs},
+	{method: "GET", path: skuPath, op: "get_sku", role: roleRead, queryParams: []string{"consistency"}, handle: getSKU},
+	{method: "PUT", path: skuPath, op: opPutSKU, role: roleAdmin, readState: stateOfSKU, handle: withBody(putSKU)},
+	{method: "PATCH", path: skuPath, op: "patch_sku", role: roleAdmin, idempotent: true, readState: stateOfSKU, handle: withBody(patchSKU)},
+	{method: "DELETE", path: skuPath, op: opDeleteSKU, role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfSKU, handle: withBody(deleteSKU)},
+	{method: "POST", path: skuPath + "/restock", op: "restock", role: roleAdmin, requiresKey: true, readState: stateOfSKU, handle: withBody(restockSKU)},
+	{method: "POST", path: skuPath + "/adjust", op: "adjust", role: roleAdmin, readState: stateOfSKU, handle: withBody(adjustStock)},
+	{method: "POST", path: skuPath + "/move", op: "move", role: roleStock, readState: stateOfSKU, handle: withBody(moveStock)},
+	{method: "POST", path: skuPath + "/count", op: "count", role: roleStock, requiresKey: true, readState: stateOfSKU, handle: withBody(countSKU)},
+	{method: "POST", path: "/v1/counts/batch", op: "counts_batch", role: roleStock, checksSKUPrefix: true, body: bodyBatch, handle: withBody(recordCountBatch)},
+	{method: "POST", path: skuPath + "/ship", op: opShipSKU, role: roleStock, idempotent: true, readState: stateOfSKU, handle: withBody(shipSKU)},
+	{method: "POST", path: skuPath + "/pause", op: "pause", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfSKU, handle: withBody(pauseHandler(true))},
+	{method: "POST", path: skuPath + "/resume", op: "resume", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfSKU, handle: withBody(pauseHandler(false))},
+	{method: "GET", path: skuPath + "/availability", op: "availability", role: roleRead, async: true, queryParams: []string{"consistency"}, handle: getAvailability},
+	{method: "GET", path: skuPath + "/buyers/{buyer}", op: "get_buyer", role: roleRead, handle: getBuyer},
+	{method: "DELETE", path: skuPath + "/buyers/{buyer}", op: "reset_buyer", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfBuyer, handle: withBody(resetBuyer)},
+	{method: "POST", path: "/v1/buyers/erase", op: "erase_buyer", role: roleAdmin, idempotent: true, handle: withBody(eraseBuyer)},
+	{method: "GET", path: reservationPath, op: opGetReservation, role: roleRead, checksSKUPrefix: true, handle: getReservation},
+	{method: "GET", path: "/v1/reservations", op: "find_reservations", role: roleRead, queryParams: []string{"buyer", "key", "reference", "preorders", "sku", "limit", "cursor", "ended", "spelling"}, handle: findReservations},
+	{method: "GET", path: skuPath + "/audit", op: "audit", role: roleRead, handle: reconcileStock},
+	{method: "GET", path: skuPath + "/history", op: "get_history", role: roleRead, queryParams: []string{"since", "until", "step"}, handle: getSalesHistory},
+	{method: "GET", path: "/v1/sales", op: "list_sales", role: roleRead, queryParams: []string{"since", "until", "limit", "cursor"}, noDefaultTimeout: true, handle: getSalesReport},
+	{method: "POST", path: "/v1/stock", op: "get_skus", role: roleRead, checksSKUPrefix: true, idempotent: true, handle: withBody(getSKUs)},
+	{method: "GET", path: "/v1/diary", op: "list_notes", role: roleRead, queryParams: []string{"since", "until", "sku", "limit", "cursor"}, handle: listAuditLog},
+	{method: "GET", path: skuPath + "/reservations", op: "list_reservations", role: roleRead, queryParams: []string{"buyer", "key", "older_than", "limit", "cursor"}, handle: listReservations},
+	{method: "POST", path: skuPath + "/reservations/{id}/release", op: "release", role: roleAdmin, idempotent: true, readState: stateOfReservation, handle: withBody(releaseReservation)},
 
-	{method: "GET", path: "/v1/cluster", op: "cluster", role: read, handle: showCluster},
-	{method: "GET", path: "/v1/cluster/operations", op: "cluster_operations", role: read, handle: showOperations},
-	{method: "GET", path: ofNode + "/removal", op: "show_removal", role: read, handle: showRemoval},
-	{method: "POST", path: ofNode + "/drain", op: "drain_node", role: admin, repeatable: true, body: optional, state: stateOfNode, handle: changeNode(clusterconfig.Drain)},
-	{method: "POST", path: ofNode + "/undrain", op: "undrain_node", role: admin, repeatable: true, body: optional, state: stateOfNode, handle: changeNode(clusterconfig.Undrain)},
-	{method: "POST", path: ofNode + "/replace", op: "replace_node", role: admin, repeatable: true, body: optional, state: stateOfNode, handle: changeNode(clusterconfig.Replace)},
-	{method: "DELETE", path: ofNode, op: "remove_node", role: admin, repeatable: true, body: optional, state: stateOfNode, handle: changeNode(clusterconfig.Remove)},
-	{method: "POST", path: "/v1/cluster/shards/{shard}/handoff", op: "handoff_shard", role: admin, query: []string{"to"}, repeatable: true, body: optional, state: stateOfShard, handle: with(handoff)},
-	{method: "POST", path: "/v1/cluster/split", op: "split_cluster", role: admin, repeatable: true, body: optional, state: stateOfSplit, handle: with(splitCluster)},
-	{method: "POST", path: "/v1/cluster/stop-sales", op: opStopSales, role: admin, repeatable: true, body: optional, state: stateOfSales, handle: with(setSales(true))},
-	{method: "POST", path: "/v1/cluster/resume-sales", op: "resume_sales", role: admin, repeatable: true, body: optional, state: stateOfSales, handle: with(setSales(false))},
-	{method: "POST", path: "/v1/cluster/upgrade", op: "upgrade_cluster", role: admin, repeatable: true, body: optional, state: stateOfFormat, handle: with(upgradeCluster)},
-	{method: "PUT", path: "/v1/cluster/returns-for", op: "set_returns_for", role: admin, query: []string{"dry_run"}, repeatable: true, handle: with(setReturnsFor)},
-	{method: "GET", path: "/v1/cluster/tokens", op: "list_tokens", role: admin, handle: listTokens},
-	{method: "PUT", path: ofToken, op: "put_token", role: admin, repeatable: true, state: stateOfToken, handle: with(putToken)},
-	{method: "DELETE", path: ofToken, op: "revoke_token", role: admin, repeatable: true, body: optional, state: stateOfToken, handle: with(revokeToken)},
+	{method: "GET", path: "/v1/cluster", op: "cluster", role: roleRead, handle: getCluster},
+	{method: "GET", path: "/v1/cluster/operations", op: "cluster_operations", role: roleRead, handle: listClusterOperations},
+	{method: "GET", path: nodePath + "/removal", op: "show_removal", role: roleRead, handle: previewNodeRemoval},
+	{method: "POST", path: nodePath + "/drain", op: "drain_node", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Drain)},
+	{method: "POST", path: nodePath + "/undrain", op: "undrain_node", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Undrain)},
+	{method: "POST", path: nodePath + "/replace", op: "replace_node", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Replace)},
+	{method: "DELETE", path: nodePath, op: "remove_node", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Remove)},
+	{method: "POST", path: "/v1/cluster/shards/{shard}/handoff", op: "handoff_shard", role: roleAdmin, queryParams: []string{"to"}, idempotent: true, body: bodyOptionalJSON, readState: stateOfShard, handle: withBody(handOffShard)},
+	{method: "POST", path: "/v1/cluster/split", op: "split_cluster", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfSplit, handle: withBody(splitCluster)},
+	{method: "POST", path: "/v1/cluster/stop-sales", op: opStopSales, role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfSales, handle: withBody(salesSwitchHandler(true))},
+	{method: "POST", path: "/v1/cluster/resume-sales", op: "resume_sales", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfSales, handle: withBody(salesSwitchHandler(false))},
+	{method: "POST", path: "/v1/cluster/upgrade", op: "upgrade_cluster", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfFormat, handle: withBody(upgradeCluster)},
+	{method: "PUT", path: "/v1/cluster/returns-for", op: "set_returns_for", role: roleAdmin, queryParams: []string{"dry_run"}, idempotent: true, handle: withBody(setReturnWindow)},
+	{method: "GET", path: "/v1/cluster/tokens", op: "list_tokens", role: roleAdmin, handle: listTokens},
+	{method: "PUT", path: tokenPath, op: "put_token", role: roleAdmin, idempotent: true, readState: stateOfToken, handle: withBody(putToken)},
+	{method: "DELETE", path: tokenPath, op: "revoke_token", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfToken, handle: withBody(revokeToken)},
 
 	// Probes need no token. One that is set up wrongly must not restart a process, so that parameters are
 	// ignored where this could happen.
-	{method: "GET", path: "/livez", op: "livez", role: everybody, lenient: true, handle: live},
-	{method: "GET", path: "/readyz", op: "readyz", role: everybody, query: []string{"strict", "verbose"}, handle: ready},
-	{method: "GET", path: "/startupz", op: "startupz", role: everybody, lenient: true, handle: started},
+	{method: "GET", path: "/livez", op: "livez", role: rolePublic, ignoresParams: true, handle: probeLiveness},
+	{method: "GET", path: "/readyz", op: "readyz", role: rolePublic, queryParams: []string{"strict", "verbose"}, handle: probeReadiness},
+	{method: "GET", path: "/startupz", op: "startupz", role: rolePublic, ignoresParams: true, handle: probeStartup},
 
-	{method: "GET", path: "/", op: "list_pages", role: everybody, handle: frontPage},
-	{method: "GET", path: "/console/*", op: "console", role: everybody, raw: consoleFile},
-	{method: "GET", path: "/console/stream", op: "console_stream", role: read, query: []string{"sku"}, raw: consoleStream},
-	{method: "GET", path: "/problems", op: "list_problems", role: everybody, handle: problemIndex},
-	{method: "GET", path: "/problems/{code}", op: "get_problem", role: everybody, handle: problemPage},
-	{method: "GET", path: "/openapi.json", op: "openapi", role: everybody, handle: openAPI},
-	{method: "GET", path: "/metrics", op: "metrics", role: read, raw: func(c *call) { c.MetricsPage.ServeHTTP(c.w, c.r) }},
-	{method: "GET", path: "/debug/pprof/cmdline", op: opPprof, role: admin, raw: profile(pprof.Cmdline)},
-	{method: "GET", path: "/debug/pprof/profile", op: opPprof, role: admin, raw: profile(pprof.Profile)},
-	{method: "GET", path: "/debug/pprof/symbol", op: opPprof, role: admin, raw: profile(pprof.Symbol)},
-	{method: "POST", path: "/debug/pprof/symbol", op: opPprof, role: admin, raw: profile(pprof.Symbol)},
-	{method: "GET", path: "/debug/pprof/trace", op: opPprof, role: admin, raw: profile(pprof.Trace)},
-	{method: "GET", path: "/debug/pprof/*", op: opPprof, role: admin, raw: profile(pprof.Index)},
+	{method: "GET", path: "/", op: "list_pages", role: rolePublic, handle: serveFrontPage},
+	{method: "GET", path: "/console/*", op: "console", role: rolePublic, handleRaw: serveConsoleFile},
+	{method: "GET", path: "/console/stream", op: "console_stream", role: roleRead, queryParams: []string{"sku"}, handleRaw: serveConsoleStream},
+	{method: "GET", path: "/problems", op: "list_problems", role: rolePublic, handle: listProblems},
+	{method: "GET", path: "/problems/{code}", op: "get_problem", role: rolePublic, handle: getProblemPage},
+	{method: "GET", path: "/openapi.json", op: "openapi", role: rolePublic, handle: serveOpenAPI},
+	{method: "GET", path: "/metrics", op: "metrics", role: roleRead, handleRaw: func(c *call) { c.MetricsPage.ServeHTTP(c.w, c.r) }},
+	{method: "GET", path: "/debug/pprof/cmdline", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Cmdline)},
+	{method: "GET", path: "/debug/pprof/profile", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Profile)},
+	{method: "GET", path: "/debug/pprof/symbol", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Symbol)},
+	{method: "POST", path: "/debug/pprof/symbol", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Symbol)},
+	{method: "GET", path: "/debug/pprof/trace", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Trace)},
+	{method: "GET", path: "/debug/pprof/*", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Index)},
 }
 
 var backupRoutes = []route{
-	{method: "GET", path: "/v1/cluster/backup", op: opBackup, role: admin, waits: true, handle: backup},
-	{method: "POST", path: "/v1/cluster/restore", op: "restore", role: admin, waits: true, handle: restore},
+	{method: "GET", path: "/v1/cluster/backup", op: opBackup, role: roleAdmin, noDefaultTimeout: true, handle: createBackup},
+	{method: "POST", path: "/v1/cluster/restore", op: "restore", role: roleAdmin, noDefaultTimeout: true, handle: restoreBackup},
 }
 
-// profile serves a page of the profiler.
-func profile(page http.HandlerFunc) func(*call) { return func(c *call) { page(c.w, c.r) } }
+// pprofHandler serves a page of the profiler.
+func pprofHandler(page http.HandlerFunc) func(*call) { return func(c *call) { page(c.w, c.r) } }

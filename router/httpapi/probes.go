@@ -13,7 +13,7 @@ import (
 // releases ignore an unknown header but reject an unknown parameter, and one health check must work for all nodes.
 const headerExcludeFallback = "X-Exclude-Fallback"
 
-const fallbackDetail = "This node is ready, but it is a fallback node because it leads an active shard. " +
+const fallbackNodeDetail = "This node is ready, but it is a fallback node because it leads an active shard. " +
 	"Send requests to the other nodes while they are available."
 
 // Health is what the probes ask of the process. Its methods are safe for
@@ -31,44 +31,44 @@ type Health interface {
 	Balanced()
 }
 
-// live is GET /livez.
-func live(c *call) error {
+// probeLiveness is GET /livez.
+func probeLiveness(c *call) error {
 	if err := c.Health.Live(); err != nil {
 		return &problems.Error{Code: problems.NotLive, Detail: "the process needs a restart: " + err.Error()}
 	}
-	c.text("live\n")
+	c.writeText("live\n")
 	return nil
 }
 
-// started is GET /startupz.
-func started(c *call) error {
+// probeStartup is GET /startupz.
+func probeStartup(c *call) error {
 	if !c.Health.Started() {
 		return &problems.Error{Code: problems.NotReady, Detail: "the node is still starting"}
 	}
-	c.text("started\n")
+	c.writeText("started\n")
 	return nil
 }
 
-// ready is GET /readyz. With verbose=1 the answer lists the shards, ready or not.
-func ready(c *call) error {
-	verbose, strict := c.yes("verbose"), c.yes("strict")
+// probeReadiness is GET /readyz. With verbose=1 the answer lists the shards, ready or not.
+func probeReadiness(c *call) error {
+	verbose, strict := c.boolParam("verbose"), c.boolParam("strict")
 	if !verbose && !strict { // these are asked by people and tools
 		c.Health.Balanced()
 	}
 	state := c.Health.Ready(c.ctx, strict)
 	switch {
 	case !state.Ready:
-		answer := problems.New(problems.NotReady, notReadyDetail(state.Shards))
+		problem := problems.New(problems.NotReady, notReadyDetail(state.Shards))
 		if verbose {
-			answer.Shards = state.Shards
+			problem.Shards = state.Shards
 		}
-		c.writeProblem(answer)
+		c.writeProblem(problem)
 	case c.r.Header.Get(headerExcludeFallback) == "1" && c.Router.IsFallback(c.ctx, c.Node):
-		c.writeProblem(problems.New(problems.NotReady, fallbackDetail))
+		c.writeProblem(problems.New(problems.NotReady, fallbackNodeDetail))
 	case verbose:
-		c.document(http.StatusOK, state)
+		c.writeJSON(http.StatusOK, state)
 	default:
-		c.text("ready\n")
+		c.writeText("ready\n")
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func newFiveNodeHarness(t *testing.T, self shardrpc.NodeID) *harness {
 	directory.SetSelling(1)
 	registry := prometheus.NewRegistry()
 	h.router = router.New(router.Config{Members: h.members, Dispatcher: dispatcher, Metrics: router.NewMetrics(registry)})
-	h.data, h.ops = New(Config{
+	h.data, h.admin = New(Config{
 		Router: h.router, Metrics: NewMetrics(registry), Log: slog.New(slog.DiscardHandler), Health: h.health, Node: self,
 	})
 	return h
@@ -38,24 +38,24 @@ func TestFallbackNode(t *testing.T) {
 	const exclude = "X-Exclude-Fallback: 1"
 	leader := newFiveNodeHarness(t, "n1")
 	var list api.NodeList
-	leader.do("GET", "/v1/nodes", "").want(http.StatusOK).decode(&list)
+	leader.do("GET", "/v1/nodes", "").wantStatus(http.StatusOK).decode(&list)
 	for _, node := range list.Nodes {
 		if want := node.ID == "n1"; node.Fallback != want {
 			t.Errorf("node %s: got fallback %v, want %v", node.ID, node.Fallback, want)
 		}
 	}
-	problem := leader.do("GET", "/readyz", "", exclude).problem(http.StatusServiceUnavailable, problems.NotReady)
+	problem := leader.do("GET", "/readyz", "", exclude).wantProblem(http.StatusServiceUnavailable, problems.NotReady)
 	if !strings.Contains(problem.Detail, "fallback node") {
 		t.Errorf("got the detail %q, want it to name the cause", problem.Detail)
 	}
-	leader.do("GET", "/readyz", "").want(http.StatusOK)
-	leader.do("GET", "/readyz?strict=1", "").want(http.StatusOK)
-	leader.do("GET", "/readyz", "", "X-Exclude-Fallback: 0").want(http.StatusOK)
+	leader.do("GET", "/readyz", "").wantStatus(http.StatusOK)
+	leader.do("GET", "/readyz?strict=1", "").wantStatus(http.StatusOK)
+	leader.do("GET", "/readyz", "", "X-Exclude-Fallback: 0").wantStatus(http.StatusOK)
 
 	for _, self := range []shardrpc.NodeID{"n2", ""} {
 		other := newFiveNodeHarness(t, self)
-		other.do("GET", "/readyz", "", exclude).want(http.StatusOK)
+		other.do("GET", "/readyz", "", exclude).wantStatus(http.StatusOK)
 		other.health.ready = api.Readiness{}
-		other.do("GET", "/readyz", "", exclude).problem(http.StatusServiceUnavailable, problems.NotReady)
+		other.do("GET", "/readyz", "", exclude).wantProblem(http.StatusServiceUnavailable, problems.NotReady)
 	}
 }

@@ -8,53 +8,53 @@ import (
 	"stockade/router/api"
 )
 
-// TestExchangeAfterTheRetention: a buyer at the limit of a product takes another size, from the place that has it. That counts once.
-func TestExchangeAfterTheRetention(t *testing.T) {
-	h := newGoods(t)
+// TestExchangeAfterRetentionPeriod: a buyer at the limit of a product takes another size, from the place that has it. That counts once.
+func TestExchangeAfterRetentionPeriod(t *testing.T) {
+	h := newUpgradedHarness(t)
 	for sku, units := range map[string]string{"tee-s": "2", "tee-m:a": "0", "tee-m:b": "5"} {
-		h.do("PUT", "/v1/skus/"+sku, `{"on_hand":`+units+`,"max_per_buyer":2,"limit_group":"tee"}`).want(http.StatusCreated)
+		h.do("PUT", "/v1/skus/"+sku, `{"on_hand":`+units+`,"max_per_buyer":2,"limit_group":"tee"}`).wantStatus(http.StatusCreated)
 	}
-	order := h.sold("tee-s", 2, "ann")
-	h.forget("ann")
-	after := h.cursor()
+	order := h.sellUnits("tee-s", 2, "ann")
+	h.purgeReservations("ann")
+	after := h.currentEventCursor()
 	const m = `"lines":[{"any_of":["tee-m:a","tee-m:b"],"quantity":1}]`
-	h.do("POST", order+"/exchange", `{`+m+`}`, "Idempotency-Key: more").problem(http.StatusConflict, "buyer-limit-exceeded")
+	h.do("POST", order+"/exchange", `{`+m+`}`, "Idempotency-Key: more").wantProblem(http.StatusConflict, "buyer-limit-exceeded")
 	want := []api.Line{{SKU: "tee-m:b", Quantity: 1}, {SKU: "tee-s", Quantity: 1}}
 	for range 2 {
-		got := h.do("POST", order+"/exchange", `{`+m+`,"instead_of":[{"sku":"tee-s","quantity":1}]}`, "Idempotency-Key: size").reservation(http.StatusOK)
+		got := h.do("POST", order+"/exchange", `{`+m+`,"instead_of":[{"sku":"tee-s","quantity":1}]}`, "Idempotency-Key: size").wantReservation(http.StatusOK)
 		if !slices.Equal(got.Lines, want) {
 			t.Errorf("the order has %v", got.Lines)
 		}
-		h.do("POST", order+"/confirm", `{"lines":[{"sku":"tee-s","quantity":2}]}`).reservation(http.StatusOK)
+		h.do("POST", order+"/confirm", `{"lines":[{"sku":"tee-s","quantity":2}]}`).wantReservation(http.StatusOK)
 	}
-	told := slices.DeleteFunc(h.events(after), func(e api.Event) bool { return e.Type != api.EventExchanged })
-	if len(told) != 1 || !slices.Equal(told[0].Data.Receipt.Lines, want) {
-		t.Errorf("the events: %+v", told)
+	exchanges := slices.DeleteFunc(h.eventsAfter(after), func(e api.Event) bool { return e.Type != api.EventExchanged })
+	if len(exchanges) != 1 || !slices.Equal(exchanges[0].Data.Receipt.Lines, want) {
+		t.Errorf("the events: %+v", exchanges)
 	}
-	h.do("PUT", "/v1/skus/xxl", `{"on_hand":0,"max_per_buyer":2,"limit_group":"tee"}`).want(http.StatusCreated)
+	h.do("PUT", "/v1/skus/xxl", `{"on_hand":0,"max_per_buyer":2,"limit_group":"tee"}`).wantStatus(http.StatusCreated)
 	for _, buyer := range []string{"bob", "cyd", "eve"} { // whose shards have never had that size
-		h.sold("tee-m:b", 1, buyer)
+		h.sellUnits("tee-m:b", 1, buyer)
 		var count api.Buyer
-		if h.do("GET", "/v1/skus/xxl/buyers/"+buyer, "").want(http.StatusOK).decode(&count); count.Counted != 1 {
+		if h.do("GET", "/v1/skus/xxl/buyers/"+buyer, "").wantStatus(http.StatusOK).decode(&count); count.Counted != 1 {
 			t.Errorf("%+v", count)
 		}
 	}
-	var window api.AvailabilityPage
-	if h.do("GET", "/v1/availability?prefix=tee-", "").want(http.StatusOK).decode(&window); *window.Total != (api.AvailabilityTotal{Available: 2, InStock: 2}) {
-		t.Errorf("the product: %+v", window.Total)
+	var product api.AvailabilityPage
+	if h.do("GET", "/v1/availability?prefix=tee-", "").wantStatus(http.StatusOK).decode(&product); *product.Total != (api.AvailabilityTotal{Available: 2, InStock: 2}) {
+		t.Errorf("the product: %+v", product.Total)
 	}
 	var part api.AvailabilityPage
-	if h.do("GET", "/v1/availability?prefix=tee-&limit=2", "").want(http.StatusOK).decode(&part); part.Total != nil {
+	if h.do("GET", "/v1/availability?prefix=tee-&limit=2", "").wantStatus(http.StatusOK).decode(&part); part.Total != nil {
 		t.Errorf("a part of the product has the total %+v", part.Total)
 	}
-	h.do("POST", order+"/ship", "").reservation(http.StatusOK)
-	h.do("POST", order+"/exchange", `{`+m+`}`, "Idempotency-Key: late").problem(http.StatusConflict, "reservation-shipped")
+	h.do("POST", order+"/ship", "").wantReservation(http.StatusOK)
+	h.do("POST", order+"/exchange", `{`+m+`}`, "Idempotency-Key: late").wantProblem(http.StatusConflict, "reservation-shipped")
 }
 
-// TestProductsRefuseWhatWouldNotHold covers requests that would do less than they say.
-func TestProductsRefuseWhatWouldNotHold(t *testing.T) {
-	h := newGoods(t)
-	order := h.sold("demo", 1, "ann")
+// TestContradictoryProductRequestsAreRejected covers requests that would do less than they say.
+func TestContradictoryProductRequestsAreRejected(t *testing.T) {
+	h := newUpgradedHarness(t)
+	order := h.sellUnits("demo", 1, "ann")
 	for _, row := range [][3]string{
 		{"PATCH", "/v1/skus/demo", `{"limit_group":"tee"}`},
 		{"PATCH", "/v1/skus/demo", `{"limit_group":"tee ","max_per_buyer":1}`},
@@ -66,6 +66,6 @@ func TestProductsRefuseWhatWouldNotHold(t *testing.T) {
 		{"POST", order + "/exchange", `{"instead_of":[{"sku":"demo","quantity":0}]}`},
 		{"POST", order + "/exchange", `{"lines":[{"sku":"mug","quantity":2,"at_least":1}],"instead_of":[{"sku":"demo","quantity":1}]}`},
 	} {
-		h.do(row[0], row[1], row[2], "Idempotency-Key: k").problem(http.StatusBadRequest, "invalid-request")
+		h.do(row[0], row[1], row[2], "Idempotency-Key: k").wantProblem(http.StatusBadRequest, "invalid-request")
 	}
 }

@@ -13,15 +13,15 @@ import (
 // response is what a client gets. An operation answers with one of its methods, which writes all of it.
 // The few that write their answer in pieces use w, and cannot run on an event loop.
 type response struct {
-	onLoop *eventloop.Response // It is nil unless the request is served on an event loop.
-	w      http.ResponseWriter // It is nil on an event loop.
+	loopResponse *eventloop.Response // It is nil unless the request is served on an event loop.
+	w            http.ResponseWriter // It is nil on an event loop.
 
 	id      []byte // Request-Id
 	noBody  bool   // the method is HEAD
 	created bool   // the request made what it is answered with
 	out     []byte // the body
 
-	retryAfter int // Seconds for the Retry-After header; 0 means the default.
+	retryAfterSeconds int // Seconds for the Retry-After header; 0 means the default.
 
 	status int    // 0 while there is no answer
 	code   string // what the answer counts as in the metrics
@@ -29,32 +29,32 @@ type response struct {
 
 var newline = []byte("\n")
 
-// document answers with a document of package api.
-func (r *response) document(status int, v any) {
-	r.out = appendDocument(r.out[:0], v)
+// writeJSON answers with a document of package api.
+func (r *response) writeJSON(status int, v any) {
+	r.out = appendJSON(r.out[:0], v)
 	r.write(status, jsonType)
 }
 
-// answer answers with a document, or returns the error.
-func (r *response) answer(v any, err error) error {
+// writeJSONOrFail answers with a document, or returns the error.
+func (r *response) writeJSONOrFail(v any, err error) error {
 	if err == nil {
-		r.document(http.StatusOK, v)
+		r.writeJSON(http.StatusOK, v)
 	}
 	return err
 }
 
-// noContent answers that it is done, or returns the error.
-func (r *response) noContent(err error) error {
+// writeNoContentOrFail answers that it is done, or returns the error.
+func (r *response) writeNoContentOrFail(err error) error {
 	if err == nil {
 		r.status = http.StatusNoContent
-		r.commonHeader()
+		r.headerWithDefaults()
 		r.w.WriteHeader(r.status)
 	}
 	return err
 }
 
-// html answers with HTML.
-func (r *response) html(name string, data any) error {
+// writeHTML answers with HTML.
+func (r *response) writeHTML(name string, data any) error {
 	var b bytes.Buffer
 	if err := pageTemplates.ExecuteTemplate(&b, name, data); err != nil {
 		return err
@@ -68,14 +68,14 @@ func (r *response) html(name string, data any) error {
 	return nil
 }
 
-// text answers with plain text.
-func (r *response) text(s string) {
+// writeText answers with plain text.
+func (r *response) writeText(s string) {
 	r.out = append(r.out[:0], s...)
 	r.write(http.StatusOK, plainTextType)
 }
 
-// etag sets the ETag: the version of a SKU's policy, or the revision of a reservation, in quotes.
-func (r *response) etag(version uint64) {
+// setETag sets the ETag: the version of a SKU's policy, or the revision of a reservation, in quotes.
+func (r *response) setETag(version uint64) {
 	var buffer [24]byte
 	tag := strconv.AppendUint(append(buffer[:0], '"'), version, 10)
 	r.setHeaderBytes("Etag", append(tag, '"'))
@@ -84,17 +84,17 @@ func (r *response) etag(version uint64) {
 // writeProblem writes a problem document.
 func (r *response) writeProblem(p *api.Problem) {
 	if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests {
-		const usual = 1 // an election takes about a second, and a full queue empties faster
-		r.setHeader("Retry-After", strconv.Itoa(cmp.Or(r.retryAfter, usual)))
+		const defaultSeconds = 1 // an election takes about a second, and a full queue empties faster
+		r.setHeader("Retry-After", strconv.Itoa(cmp.Or(r.retryAfterSeconds, defaultSeconds)))
 	}
 	r.code = p.Code
 	r.out = appendProblem(r.out[:0], p)
 	r.write(p.Status, api.ProblemType)
 }
 
-// selfMeasured is up to how long a body net/http tells its length by itself: it has 2,048
+// maxAutoContentLength is up to how long a body net/http tells its length by itself: it has 2,048
 // bytes in hand when the handler returns.
-const selfMeasured = 2000
+const maxAutoContentLength = 2000
 
 // write sends what is in r.out, and ends the last line, for people at a terminal.
 func (r *response) write(status int, contentType string) {
@@ -104,12 +104,12 @@ func (r *response) write(status int, contentType string) {
 	}
 	r.setCommonHeaders()
 	r.setHeader(headerContentType, contentType)
-	if r.onLoop != nil {
-		r.onLoop.Status = status
-		r.onLoop.Body = append(r.onLoop.Body, r.out...)
+	if r.loopResponse != nil {
+		r.loopResponse.Status = status
+		r.loopResponse.Body = append(r.loopResponse.Body, r.out...)
 		return
 	}
-	if len(r.out) > selfMeasured || r.noBody {
+	if len(r.out) > maxAutoContentLength || r.noBody {
 		r.setHeader("Content-Length", strconv.Itoa(len(r.out)))
 	}
 	r.w.WriteHeader(status)
@@ -118,8 +118,8 @@ func (r *response) write(status int, contentType string) {
 	}
 }
 
-// commonHeader sets what every answer has, and returns the header of w.
-func (r *response) commonHeader() http.Header {
+// headerWithDefaults sets what every answer has, and returns the header of w.
+func (r *response) headerWithDefaults() http.Header {
 	r.setCommonHeaders()
 	return r.w.Header()
 }
@@ -132,8 +132,8 @@ func (r *response) setCommonHeaders() {
 
 // setHeader sets a header whose name is in canonical form. It may be called only once for each name.
 func (r *response) setHeader(name, value string) {
-	if r.onLoop != nil {
-		r.onLoop.AddHeader(name, value)
+	if r.loopResponse != nil {
+		r.loopResponse.AddHeader(name, value)
 		return
 	}
 	r.w.Header()[name] = []string{value}
@@ -141,8 +141,8 @@ func (r *response) setHeader(name, value string) {
 
 // setHeaderBytes is setHeader for a value that is built in a buffer.
 func (r *response) setHeaderBytes(name string, value []byte) {
-	if r.onLoop != nil {
-		r.onLoop.AddHeaderBytes(name, value)
+	if r.loopResponse != nil {
+		r.loopResponse.AddHeaderBytes(name, value)
 		return
 	}
 	r.setHeader(name, string(value))

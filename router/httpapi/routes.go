@@ -14,69 +14,69 @@ import (
 
 // route is one operation of the API: the method and path it answers, and how.
 type route struct {
-	method string // GET answers HEAD too
-	path   string // a segment in braces is a parameter; a last segment * is the rest
-	op     string // the operation's name in metrics and in the OpenAPI document
-	query  []string
-	handle func(*call) error
-	raw    func(*call) // instead of handle: writes its answer itself and knows its own parameters
+	method      string // GET answers HEAD too
+	path        string // a segment in braces is a parameter; a last segment * is the rest
+	op          string // the operation's name in metrics and in the OpenAPI document
+	queryParams []string
+	handle      func(*call) error
+	handleRaw   func(*call) // instead of handle: writes its answer itself and knows its own parameters
 
-	role  clusterconfig.Role                        // that a token needs; forgotten: an administrator's
-	state func(context.Context, *call) (any, error) // reads what the operation changes, for the log; see audit.go
-	sees  bool                                      // a token for some SKUs only is good for it: the operation compares them itself
+	role            clusterconfig.Role                        // that a token needs; forgotten: an administrator's
+	readState       func(context.Context, *call) (any, error) // reads what the operation changes, for the log; see audit.go
+	checksSKUPrefix bool                                      // a token for some SKUs only is good for it: the operation compares them itself
 
-	waits      bool // the body may ask for more time: without X-Timeout-Ms the router sets the deadline
-	async      bool // handle does not wait for anything: it may return errPending
-	body       bodyKind
-	needsKey   bool // an Idempotency-Key is required
-	lenient    bool // parameters are ignored
-	repeatable bool // doing it again does no harm, even without a key
+	noDefaultTimeout bool // the body may ask for more time: without X-Timeout-Ms the router sets the deadline
+	async            bool // handle does not wait for anything: it may return errResponsePending
+	body             bodyKind
+	requiresKey      bool // an Idempotency-Key is required
+	ignoresParams    bool // parameters are ignored
+	idempotent       bool // doing it again does no harm, even without a key
 }
 
 // bodyKind is what the body of a request is.
 type bodyKind uint8
 
 const (
-	document bodyKind = iota // one JSON document
-	optional                 // the same, or nothing
-	list                     // a document with a list of items, which have their own idempotency keys
-	table                    // a line for each item, and no JSON document
+	bodyJSON         bodyKind = iota // one JSON document
+	bodyOptionalJSON                 // the same, or nothing
+	bodyBatch                        // a document with a list of items, which have their own idempotency keys
+	bodyStockFile                    // a line for each item, and no JSON document
 )
 
 // endpoint is a route with what it takes to find it and to count its answers.
 type endpoint struct {
 	route
-	segments []string
-	params   []string            // those of the path
-	seconds  prometheus.Observer // nil: of a rare operation, which has its series when it is used
-	ended    *answerCounts
+	segments   []string
+	pathParams []string            // those of the path
+	durations  prometheus.Observer // nil: of a rare operation, which has its series when it is used
+	responses  *responseCounters
 }
 
 // routeTable finds the route of a request. It does not change once it is built.
 type routeTable struct {
-	fixed   map[string][]*endpoint // by path, of routes without a parameter
-	dynamic []*endpoint
+	byExactPath map[string][]*endpoint // by path, of routes without a parameter
+	withPattern []*endpoint
 }
 
 // newRouteTable builds the table of some routes.
 func newRouteTable(routes []route, m *Metrics) *routeTable {
-	t := &routeTable{fixed: make(map[string][]*endpoint)}
+	t := &routeTable{byExactPath: make(map[string][]*endpoint)}
 	for i := range routes {
 		r := &endpoint{route: routes[i]}
 		r.segments = strings.Split(r.path[1:], "/")
 		for _, s := range r.segments {
 			if strings.HasPrefix(s, "{") {
-				r.params = append(r.params, strings.Trim(s, "{}"))
+				r.pathParams = append(r.pathParams, strings.Trim(s, "{}"))
 			}
 		}
-		r.ended = newAnswerCounts(r, m)
+		r.responses = newResponseCounters(r, m)
 		if r.async || r.role == clusterconfig.RoleSell {
-			r.seconds = m.seconds.WithLabelValues(r.op)
+			r.durations = m.durations.WithLabelValues(r.op)
 		}
 		if strings.ContainsAny(r.path, "{*") {
-			t.dynamic = append(t.dynamic, r)
+			t.withPattern = append(t.withPattern, r)
 		} else {
-			t.fixed[r.path] = append(t.fixed[r.path], r)
+			t.byExactPath[r.path] = append(t.byExactPath[r.path], r)
 		}
 	}
 	return t
@@ -92,27 +92,27 @@ func (t *routeTable) find(method, path string) (r *endpoint, args pathArgs, allo
 	if method == http.MethodHead {
 		method = http.MethodGet
 	}
-	for _, r = range t.fixed[path] {
+	for _, r = range t.byExactPath[path] {
 		if r.method == method {
 			return r, args, ""
 		}
-		allow = addMethod(allow, r.method)
+		allow = appendAllowedMethod(allow, r.method)
 	}
-	for _, r = range t.dynamic {
+	for _, r = range t.withPattern {
 		args, ok := r.match(path)
 		switch {
 		case !ok:
 		case r.method == method:
 			return r, args, ""
 		default:
-			allow = addMethod(allow, r.method)
+			allow = appendAllowedMethod(allow, r.method)
 		}
 	}
 	return nil, args, allow
 }
 
-// addMethod adds a method to the value of an Allow header.
-func addMethod(allow, method string) string {
+// appendAllowedMethod adds a method to the value of an Allow header.
+func appendAllowedMethod(allow, method string) string {
 	if method == http.MethodGet {
 		method = "GET, HEAD"
 	}

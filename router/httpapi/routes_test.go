@@ -15,7 +15,7 @@ func allRoutes(data bool) []route {
 	if data {
 		return dataRoutes
 	}
-	return slices.Concat(opsRoutes, backupRoutes)
+	return slices.Concat(adminRoutes, backupRoutes)
 }
 
 // TestFindRoute covers how paths are matched.

@@ -31,11 +31,11 @@ func TestBodyLimits(t *testing.T) {
 		path  string
 		limit int
 	}{
-		{"/v1/reservations", maxBody},
-		{"/v1/reservations/" + anID + "/confirm", maxBody},
-		{"/v1/reservations/batch", maxBatchBody},
-		{"/v1/actions/batch", maxBatchBody},
-		{"/v1/skus/demo", maxBody},
+		{"/v1/reservations", maxBodyBytes},
+		{"/v1/reservations/" + unknownReservationID + "/confirm", maxBodyBytes},
+		{"/v1/reservations/batch", maxBatchBodyBytes},
+		{"/v1/actions/batch", maxBatchBodyBytes},
+		{"/v1/skus/demo", maxBodyBytes},
 	} {
 		for _, chunked := range []bool{false, true} {
 			for _, over := range []int{0, 1, row.limit} {
@@ -49,7 +49,7 @@ func TestBodyLimits(t *testing.T) {
 				if chunked {
 					r.ContentLength = -1
 				}
-				p := h.send(r).problem(http.StatusBadRequest, problems.Invalid)
+				p := h.send(r).wantProblem(http.StatusBadRequest, problems.Invalid)
 				if tooLarge := strings.Contains(p.Detail, "exceeds the limit"); tooLarge != (over > 0) || *p.Errors[0].Pointer != "" {
 					t.Errorf("%s, %d bytes over, chunked %v: %s", row.path, over, chunked, p.Detail)
 				}
@@ -72,17 +72,17 @@ func (b brokenBody) Read(p []byte) (int, error) {
 // TestBrokenBody covers a body that can't be read to its end.
 func TestBrokenBody(t *testing.T) {
 	h := newHarness(t)
-	r := httptest.NewRequest(http.MethodPost, "/v1/reservations", brokenBody{strings.NewReader(oneDemo)})
+	r := httptest.NewRequest(http.MethodPost, "/v1/reservations", brokenBody{strings.NewReader(reserveOneDemo)})
 	r.Header.Set(headerContentType, jsonType)
-	h.checkBad(r, []string{""})
+	h.checkInvalidRequest(r, []string{""})
 }
 
-// TestOverTheWire runs a few requests over real connections: HEAD, chunked
+// TestOverRealConnections runs a few requests over real connections: HEAD, chunked
 // bodies, and the end of a connection after a body over the limit.
-func TestOverTheWire(t *testing.T) {
+func TestOverRealConnections(t *testing.T) {
 	h := newHarness(t)
 	server := httptest.NewUnstartedServer(h.data)
-	if onLoops {
+	if useEventLoops {
 		loops := eventloop.New(&http.Server{Handler: h.data}, 100, nil)
 		defer loops.Close()
 		go loops.Serve(server.Listener) //nolint:errcheck // it ends with the test
@@ -104,10 +104,10 @@ func TestOverTheWire(t *testing.T) {
 		}
 		return resp
 	}
-	if resp := post(io.MultiReader(strings.NewReader(oneDemo))); resp.StatusCode != http.StatusCreated {
+	if resp := post(io.MultiReader(strings.NewReader(reserveOneDemo))); resp.StatusCode != http.StatusCreated {
 		t.Errorf("chunked: %d", resp.StatusCode)
 	}
-	if resp := post(io.MultiReader(strings.NewReader(strings.Repeat(" ", maxBody+1)))); resp.StatusCode != http.StatusBadRequest || !resp.Close {
+	if resp := post(io.MultiReader(strings.NewReader(strings.Repeat(" ", maxBodyBytes+1)))); resp.StatusCode != http.StatusBadRequest || !resp.Close {
 		t.Errorf("over the limit: %d, closed %v", resp.StatusCode, resp.Close)
 	}
 	resp, err := http.DefaultClient.Head(server.URL + "/v1/skus/demo/availability")
@@ -124,7 +124,7 @@ func TestOverTheWire(t *testing.T) {
 func TestHead(t *testing.T) {
 	h := newHarness(t)
 	for _, path := range []string{"/v1/skus/demo/availability", "/v1/skus/demo", "/v1/cluster", "/readyz", "/openapi.json", "/problems"} {
-		a := h.do("HEAD", path, "").want(http.StatusOK)
+		a := h.do("HEAD", path, "").wantStatus(http.StatusOK)
 		if len(a.body) != 0 || a.Header.Get("Content-Length") == "0" {
 			t.Errorf("%s: %q, %v", path, a.body, a.Header)
 		}
@@ -140,8 +140,8 @@ func TestWrongPort(t *testing.T) {
 	}{
 		{h.data, "GET", "/v1/skus", "on the data port. Send this request to the admin port."},
 		{h.data, "GET", "/v1/reservations", "only POST on the data port. Send this request to the admin port."},
-		{h.ops, "POST", "/v1/waitlist", "on the admin port. Send this request to the data port."},
-		{h.data, "GET", "/v1/reservations/" + anID + "/confirm", "only POST on the data port."},
+		{h.admin, "POST", "/v1/waitlist", "on the admin port. Send this request to the data port."},
+		{h.data, "GET", "/v1/reservations/" + unknownReservationID + "/confirm", "only POST on the data port."},
 	} {
 		rec := httptest.NewRecorder()
 		tc.port.ServeHTTP(rec, httptest.NewRequest(tc.method, tc.path, nil))
@@ -155,23 +155,23 @@ func TestWrongPort(t *testing.T) {
 func TestNoRoute(t *testing.T) {
 	h := newHarness(t)
 	for _, path := range []string{"/v1", "/v1/nothing", "/v1/reservations/a/b", "/v2/reservations", "//v1/reservations", "/consoles/"} {
-		if p := h.do("GET", path, "").problem(http.StatusNotFound, problems.NoPath); !strings.Contains(p.Detail, "/openapi.json on the admin port") {
+		if p := h.do("GET", path, "").wantProblem(http.StatusNotFound, problems.NoPath); !strings.Contains(p.Detail, "/openapi.json on the admin port") {
 			t.Errorf("%s: it does not say where to look: %s", path, p.Detail)
 		}
 	}
 	for path, allow := range map[string]string{
-		"/v1/reservations": "POST", "/v1/reservations/" + anID: "GET, HEAD", "/v1/skus": "GET, HEAD",
+		"/v1/reservations": "POST", "/v1/reservations/" + unknownReservationID: "GET, HEAD", "/v1/skus": "GET, HEAD",
 	} {
 		r := httptest.NewRequest(http.MethodDelete, path, nil)
-		handler := h.ops
-		if onData(r) {
+		handler := h.admin
+		if isForDataPort(r) {
 			handler = h.data
 		}
 		rec := httptest.NewRecorder()
 		handler.ServeHTTP(rec, r)
-		a := &answer{Response: rec.Result(), t: t, body: rec.Body.Bytes()}
-		a.problem(http.StatusMethodNotAllowed, problems.Method)
-		if err := loadDoc().CheckBody("/components/responses/MethodNotAllowed", openapitest.Answer{Header: a.Header, Body: a.body}); err != nil {
+		a := &testResponse{Response: rec.Result(), t: t, body: rec.Body.Bytes()}
+		a.wantProblem(http.StatusMethodNotAllowed, problems.Method)
+		if err := loadOpenAPI().CheckBody("/components/responses/MethodNotAllowed", openapitest.Answer{Header: a.Header, Body: a.body}); err != nil {
 			t.Error(err)
 		}
 		if a.Header.Get("Allow") != allow {
@@ -209,37 +209,37 @@ func TestTimeout(t *testing.T) {
 		if header != "" {
 			headers = append(headers, "X-Timeout-Ms: "+header)
 		}
-		h.do("GET", "/v1/reservations/"+anID, "", headers...)
-		if h.deadline > want || h.deadline < want-400*time.Millisecond {
-			t.Errorf("%q: the deadline was %s away, want %s", header, h.deadline, want)
+		h.do("GET", "/v1/reservations/"+unknownReservationID, "", headers...)
+		if h.lastTimeout > want || h.lastTimeout < want-400*time.Millisecond {
+			t.Errorf("%q: the deadline was %s away, want %s", header, h.lastTimeout, want)
 		}
 	}
 }
 
-// TestTimeOfAReservation: X-Timeout-Ms bounds a reservation with all its waiting.
+// TestReserveDeadline: X-Timeout-Ms bounds a reservation with all its waiting.
 // Without it the router adds the usual time to what the body asks for, so it gets
 // no deadline.
-func TestTimeOfAReservation(t *testing.T) {
+func TestReserveDeadline(t *testing.T) {
 	h := newHarness(t)
 	for _, path := range []string{"/v1/reservations", "/v1/reservations/batch"} {
 		body := `{"sku":"demo","quantity":1,"wait_ms":25000}`
 		if strings.HasSuffix(path, "batch") {
 			body = `{"reservations":[` + body + `]}`
 		}
-		h.deadline = 0
-		h.do("POST", path, body).want(h.status(path))
-		if h.deadline != 0 {
-			t.Errorf("%s: a deadline in %v", path, h.deadline)
+		h.lastTimeout = 0
+		h.do("POST", path, body).wantStatus(h.successStatus(path))
+		if h.lastTimeout != 0 {
+			t.Errorf("%s: a deadline in %v", path, h.lastTimeout)
 		}
-		h.do("POST", path, body, "X-Timeout-Ms: 700").want(h.status(path))
-		if d := h.deadline; d <= 0 || d > 700*time.Millisecond {
+		h.do("POST", path, body, "X-Timeout-Ms: 700").wantStatus(h.successStatus(path))
+		if d := h.lastTimeout; d <= 0 || d > 700*time.Millisecond {
 			t.Errorf("%s: a deadline in %v", path, d)
 		}
 	}
 }
 
-// status is what a reservation or a batch is answered with.
-func (h *harness) status(path string) int {
+// successStatus is what a reservation or a batch is answered with.
+func (h *harness) successStatus(path string) int {
 	if strings.HasSuffix(path, "batch") {
 		return http.StatusOK
 	}
@@ -249,21 +249,21 @@ func (h *harness) status(path string) int {
 // TestPanic: a panic is answered 500, counted, and logged once with the request's id.
 func TestPanic(t *testing.T) {
 	h := newHarness(t)
-	h.panics = true
-	h.do("POST", "/v1/reservations", oneDemo, "Request-Id: the-one").problem(http.StatusInternalServerError, problems.Internal)
+	h.injectPanic = true
+	h.do("POST", "/v1/reservations", reserveOneDemo, "Request-Id: the-one").wantProblem(http.StatusInternalServerError, problems.Internal)
 	log := h.log.String()
 	if strings.Count(log, "\n") != 1 || !strings.Contains(log, "request_id=the-one") || !strings.Contains(log, "operation=reserve") || !strings.Contains(log, "harness_test.go") {
 		t.Errorf("log: %s", log)
 	}
-	if panics, inFlight := metric(t, h.reg, "stockade_http_panics_total"), metric(t, h.reg, "stockade_http_in_flight"); panics != 1 || inFlight != 0 {
+	if panics, inFlight := metricValue(t, h.reg, "stockade_http_panics_total"), metricValue(t, h.reg, "stockade_http_in_flight"); panics != 1 || inFlight != 0 {
 		t.Errorf("%v panics counted, %v requests in flight", panics, inFlight)
 	}
-	h.panics = false
-	h.do("POST", "/v1/reservations", oneDemo).want(http.StatusCreated)
+	h.injectPanic = false
+	h.do("POST", "/v1/reservations", reserveOneDemo).wantStatus(http.StatusCreated)
 }
 
-// metric reads a metric without labels.
-func metric(t *testing.T, reg *prometheus.Registry, name string) float64 {
+// metricValue reads a metric without labels.
+func metricValue(t *testing.T, reg *prometheus.Registry, name string) float64 {
 	t.Helper()
 	families, err := reg.Gather()
 	if err != nil {
@@ -284,14 +284,14 @@ func metric(t *testing.T, reg *prometheus.Registry, name string) float64 {
 func TestPanicAfterTheHeader(t *testing.T) {
 	reg := newRegistry()
 	m := NewMetrics(reg)
-	routes := []route{{method: "GET", path: "/half", op: "half", raw: func(c *call) {
+	routes := []route{{method: "GET", path: "/half", op: "half", handleRaw: func(c *call) {
 		c.w.Write([]byte("half"))
 		panic("in the middle")
 	}}}
-	a := newApp(Config{Metrics: m, Log: slog.New(slog.DiscardHandler)}, routes)
+	a := newPortHandler(Config{Metrics: m, Log: slog.New(slog.DiscardHandler)}, routes)
 	defer func() {
 		checkAbort(t, recover())
-		if metric(t, reg, "stockade_http_in_flight") != 0 || metric(t, reg, "stockade_http_panics_total") != 1 {
+		if metricValue(t, reg, "stockade_http_in_flight") != 0 || metricValue(t, reg, "stockade_http_panics_total") != 1 {
 			t.Error("the panic was not counted, or the request still is")
 		}
 	}()
@@ -310,39 +310,39 @@ func checkAbort(t *testing.T, fault any) {
 func TestAbort(t *testing.T) {
 	reg := newRegistry()
 	m := NewMetrics(reg)
-	routes := []route{{method: "GET", path: "/abort", op: "abort", raw: func(*call) {
+	routes := []route{{method: "GET", path: "/abort", op: "abort", handleRaw: func(*call) {
 		panic(http.ErrAbortHandler)
 	}}}
 	var log bytes.Buffer
 	defer func() {
 		checkAbort(t, recover())
-		if log.Len() != 0 || metric(t, reg, "stockade_http_panics_total") != 0 {
+		if log.Len() != 0 || metricValue(t, reg, "stockade_http_panics_total") != 0 {
 			t.Errorf("counted or logged: %q", &log)
 		}
 	}()
-	newApp(Config{Metrics: m, Log: slog.New(slog.NewTextHandler(&log, nil))}, routes).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/abort", nil))
+	newPortHandler(Config{Metrics: m, Log: slog.New(slog.NewTextHandler(&log, nil))}, routes).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/abort", nil))
 }
 
 // TestCrossOrigin: a page of another origin can't change anything.
 func TestCrossOrigin(t *testing.T) {
 	h := newHarness(t)
-	h.do("POST", "/v1/skus/demo/pause", "", "Sec-Fetch-Site: cross-site").problem(http.StatusForbidden, problems.CrossOrigin)
-	h.do("POST", "/v1/skus/demo/pause", "", "Origin: https://evil.example").problem(http.StatusForbidden, problems.CrossOrigin)
-	if h.asked() != 2 {
+	h.do("POST", "/v1/skus/demo/pause", "", "Sec-Fetch-Site: cross-site").wantProblem(http.StatusForbidden, problems.CrossOrigin)
+	h.do("POST", "/v1/skus/demo/pause", "", "Origin: https://evil.example").wantProblem(http.StatusForbidden, problems.CrossOrigin)
+	if h.shardRequestCount() != 2 {
 		t.Error("a request of another origin reached a shard")
 	}
-	h.do("POST", "/v1/skus/demo/pause", "", "Sec-Fetch-Site: same-origin").want(http.StatusOK)
-	h.do("GET", "/v1/skus/demo", "", "Sec-Fetch-Site: cross-site").want(http.StatusOK)
+	h.do("POST", "/v1/skus/demo/pause", "", "Sec-Fetch-Site: same-origin").wantStatus(http.StatusOK)
+	h.do("GET", "/v1/skus/demo", "", "Sec-Fetch-Site: cross-site").wantStatus(http.StatusOK)
 }
 
 // TestProbes covers the three probes.
 func TestProbes(t *testing.T) {
 	h := newHarness(t)
 	for _, path := range []string{"/livez", "/readyz", "/startupz"} {
-		h.do("GET", path, "").want(http.StatusOK)
+		h.do("GET", path, "").wantStatus(http.StatusOK)
 	}
 	var ready api.Readiness
-	h.do("GET", "/readyz?verbose=1", "").want(http.StatusOK).decode(&ready)
+	h.do("GET", "/readyz?verbose=1", "").wantStatus(http.StatusOK).decode(&ready)
 	if !ready.Ready || len(ready.Shards) != 1 {
 		t.Errorf("got %+v", ready)
 	}
@@ -350,27 +350,27 @@ func TestProbes(t *testing.T) {
 	h.health.ready = api.Readiness{Shards: []api.ShardReadiness{
 		{Shard: 0, Ready: true}, {Shard: 1, Missing: "no leader", Since: api.Time(fakeNow)}, {Shard: 2, Missing: "catching up"},
 	}}
-	if p := h.do("GET", "/livez", "").problem(http.StatusServiceUnavailable, problems.NotLive); !strings.Contains(p.Detail, "the disk can't be written") {
+	if p := h.do("GET", "/livez", "").wantProblem(http.StatusServiceUnavailable, problems.NotLive); !strings.Contains(p.Detail, "the disk can't be written") {
 		t.Errorf("detail %q", p.Detail)
 	}
-	h.do("GET", "/startupz", "").problem(http.StatusServiceUnavailable, problems.NotReady)
-	p := h.do("GET", "/readyz", "").problem(http.StatusServiceUnavailable, problems.NotReady)
+	h.do("GET", "/startupz", "").wantProblem(http.StatusServiceUnavailable, problems.NotReady)
+	p := h.do("GET", "/readyz", "").wantProblem(http.StatusServiceUnavailable, problems.NotReady)
 	if !strings.HasPrefix(p.Detail, "Shard 1: no leader (since 2026-09-21T14:13:20.123Z). Other shards that are not ready: 1.") || p.Shards != nil {
 		t.Errorf("got %+v", p)
 	}
-	if p := h.do("GET", "/readyz?verbose=1", "").problem(http.StatusServiceUnavailable, problems.NotReady); !slices.Equal(p.Shards, h.health.ready.Shards) {
+	if p := h.do("GET", "/readyz?verbose=1", "").wantProblem(http.StatusServiceUnavailable, problems.NotReady); !slices.Equal(p.Shards, h.health.ready.Shards) {
 		t.Errorf("got %+v", p)
 	}
 	h.health.ready = api.Readiness{}
-	h.do("GET", "/readyz", "").problem(http.StatusServiceUnavailable, problems.NotReady)
+	h.do("GET", "/readyz", "").wantProblem(http.StatusServiceUnavailable, problems.NotReady)
 }
 
-// TestOpsPages covers the handlers that write their answer themselves.
-func TestOpsPages(t *testing.T) {
+// TestMetricsAndProfilePages covers the handlers that write their answer themselves.
+func TestMetricsAndProfilePages(t *testing.T) {
 	h := newHarness(t)
-	h.do("POST", "/v1/reservations", oneDemo).want(http.StatusCreated)
-	h.do("POST", "/v1/reservations", `{}`).want(http.StatusBadRequest)
-	page := string(h.do("GET", "/metrics", "").want(http.StatusOK).body)
+	h.do("POST", "/v1/reservations", reserveOneDemo).wantStatus(http.StatusCreated)
+	h.do("POST", "/v1/reservations", `{}`).wantStatus(http.StatusBadRequest)
+	page := string(h.do("GET", "/metrics", "").wantStatus(http.StatusOK).body)
 	for _, line := range []string{
 		`stockade_http_requests_total{code="ok",operation="reserve",status="201"} 1`,
 		`stockade_http_requests_total{code="invalid-request",operation="reserve",status="400"} 1`,
@@ -385,7 +385,7 @@ func TestOpsPages(t *testing.T) {
 		t.Errorf("%v %v", problems, err)
 	}
 	for _, path := range []string{"/debug/pprof/", "/debug/pprof/goroutine?debug=1", "/debug/pprof/cmdline", "/debug/pprof/symbol"} {
-		if a := h.do("GET", path, "").want(http.StatusOK); len(a.body) == 0 {
+		if a := h.do("GET", path, "").wantStatus(http.StatusOK); len(a.body) == 0 {
 			t.Errorf("%s is empty", path)
 		}
 	}
@@ -399,5 +399,5 @@ func TestClientGone(t *testing.T) {
 		cancel()
 		return fakeshards.Hold
 	})
-	h.send(newRequest("POST", "/v1/reservations", oneDemo).WithContext(ctx)).problem(http.StatusGatewayTimeout, problems.UnknownOutcome)
+	h.send(newRequest("POST", "/v1/reservations", reserveOneDemo).WithContext(ctx)).wantProblem(http.StatusGatewayTimeout, problems.UnknownOutcome)
 }

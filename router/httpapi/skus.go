@@ -16,95 +16,97 @@ import (
 )
 
 const (
-	// readBack is how long reading a SKU after a change may take. The change is done
+	// readBackTimeout is how long reading a SKU after a change may take. The change is done
 	// by then: its answer must not hang on a shard that can't be read.
-	readBack = 500 * time.Millisecond
+	readBackTimeout = 500 * time.Millisecond
 
-	defaultPage = 100 // rows on a page of a list
+	defaultPageSize = 100 // rows on a page of a list
 )
 
 // putSKU is PUT /v1/skus/{sku}.
 func putSKU(c *call, body *api.PutSKURequest) error {
-	if c.conditional() && c.ifMatch == 0 && body.OnHand != nil {
-		c.badHeader(headerIfMatch, "cannot be * together with on_hand: * replaces an existing SKU, and on_hand creates a new one")
-		return c.faults()
+	if c.hasIfMatch() && c.ifMatch == 0 && body.OnHand != nil {
+		c.addHeaderError(headerIfMatch, "cannot be * together with on_hand: * replaces an existing SKU, and on_hand creates a new one")
+		return c.validationError()
 	}
-	if err := cmp.Or(c.permitComponents(body.Components), c.keepsStart(body)); err != nil {
+	if err := cmp.Or(c.authorizeComponents(body.Components), c.checkSaleStartNotDropped(body)); err != nil {
 		return err
 	}
-	return c.changed(c.Router.PutSKU(c.ctx, &router.PutSKURequest{
-		SKU: c.args[0], Key: c.key, IfMatch: c.ifMatch, IfNoneMatch: c.ifNoneMatch, PutSKURequest: *body,
+	return c.writeChangedSKU(c.Router.PutSKU(c.ctx, &router.PutSKURequest{
+		SKU: c.pathArgs[0], Key: c.idempotencyKey, IfMatch: c.ifMatch, IfNoneMatch: c.ifNoneMatch, PutSKURequest: *body,
 	}))
 }
 
-// keepsStart refuses to drop the time when a sale is to open, unless the client says by If-Match what it replaces. Who
+// checkSaleStartNotDropped refuses to drop the time when a sale is to open, unless the client says by If-Match what it replaces. Who
 // wants to change a limit with PUT would open the sale.
-func (c *call) keepsStart(body *api.PutSKURequest) error {
-	now, exists := c.seen.before.(skuState)
-	if !exists || c.conditional() || c.ifNoneMatch || body.OnHand != nil || body.SaleStartsAt != 0 || now.SaleStartsAt <= api.TimeOf(c.seen.began) {
+func (c *call) checkSaleStartNotDropped(body *api.PutSKURequest) error {
+	current, exists := c.record.stateBefore.(skuState)
+	if !exists || c.hasIfMatch() || c.ifNoneMatch || body.OnHand != nil || body.SaleStartsAt != 0 || current.SaleStartsAt <= api.TimeOf(c.record.startedAt) {
 		return nil
 	}
 	return &problems.Error{Code: problems.SaleStartDropped, Detail: fmt.Sprintf(
 		"the sale of SKU %s is scheduled to open at %s, but this request omits sale_starts_at and would open it immediately. Use PATCH to update individual fields. To replace the whole policy anyway, send If-Match with the ETag or *",
-		c.args[0], now.SaleStartsAt)}
+		c.pathArgs[0], current.SaleStartsAt)}
 }
 
 // patchSKU is PATCH /v1/skus/{sku}. The body was read once, to find what is wrong with it alone.
 // Here it is read again, onto the policy that it changes.
 func patchSKU(c *call, _ *api.PatchSKURequest) error {
-	return c.changed(c.Router.PatchSKU(c.ctx, c.args[0], c.ifMatch, func(policy *api.PatchSKURequest) error {
-		c.doc.Read(c.body.Bytes(), policy)
-		return cmp.Or(c.faults(), c.permitComponents(policy.Components))
+	return c.writeChangedSKU(c.Router.PatchSKU(c.ctx, c.pathArgs[0], c.ifMatch, func(policy *api.PatchSKURequest) error {
+		c.decoder.Read(c.body.Bytes(), policy)
+		return cmp.Or(c.validationError(), c.authorizeComponents(policy.Components))
 	}))
 }
 
 // deleteSKU is DELETE /v1/skus/{sku}.
 func deleteSKU(c *call, _ *struct{}) error {
-	return c.noContent(c.Router.DeleteSKU(c.ctx, c.args[0], c.ifMatch))
+	return c.writeNoContentOrFail(c.Router.DeleteSKU(c.ctx, c.pathArgs[0], c.ifMatch))
 }
 
-// restock is POST /v1/skus/{sku}/restock.
-func restock(c *call, body *api.RestockRequest) error {
-	c.seen.detail = body
-	return c.changed(c.Router.Restock(c.ctx, c.args[0], c.key, body))
+// restockSKU is POST /v1/skus/{sku}/restock.
+func restockSKU(c *call, body *api.RestockRequest) error {
+	c.record.auditDetail = body
+	return c.writeChangedSKU(c.Router.Restock(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
 }
 
-// adjust is POST /v1/skus/{sku}/adjust.
-func adjust(c *call, body *api.AdjustRequest) error {
-	c.seen.detail = body
-	return c.changed(c.Router.Adjust(c.ctx, c.args[0], c.key, body))
+// adjustStock is POST /v1/skus/{sku}/adjust.
+func adjustStock(c *call, body *api.AdjustRequest) error {
+	c.record.auditDetail = body
+	return c.writeChangedSKU(c.Router.Adjust(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
 }
 
-// move is POST /v1/skus/{sku}/move.
-func move(c *call, body *api.MoveRequest) error {
-	c.seen.detail = body
-	if err := c.permit(body.ToSKU); err != nil {
+// moveStock is POST /v1/skus/{sku}/move.
+func moveStock(c *call, body *api.MoveRequest) error {
+	c.record.auditDetail = body
+	if err := c.authorizeSKU(body.ToSKU); err != nil {
 		return err
 	}
-	return c.changed(c.Router.Move(c.ctx, c.args[0], c.key, body))
+	return c.writeChangedSKU(c.Router.Move(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
 }
 
 // countSKU is POST /v1/skus/{sku}/count.
 func countSKU(c *call, body *api.CountRequest) error {
-	c.seen.detail = body
-	item := api.CountItem{SKU: c.args[0], IdempotencyKey: c.key, CountRequest: *body}
-	return c.changed(c.Router.Count(c.ctx, router.CountItem{CountItem: item, WrittenAt: c.doc.WrittenTime(0)}))
+	c.record.auditDetail = body
+	item := api.CountItem{SKU: c.pathArgs[0], IdempotencyKey: c.idempotencyKey, CountRequest: *body}
+	return c.writeChangedSKU(c.Router.Count(c.ctx, router.CountItem{CountItem: item, WrittenAt: c.decoder.WrittenTime(0)}))
 }
 
 // shipSKU is POST /v1/skus/{sku}/ship.
 func shipSKU(c *call, body *api.ShipSKURequest) error {
-	c.seen.detail = body
-	return c.changed(c.Router.ShipSold(c.ctx, c.args[0], body))
+	c.record.auditDetail = body
+	return c.writeChangedSKU(c.Router.ShipSold(c.ctx, c.pathArgs[0], body))
 }
 
-// setPaused is POST /v1/skus/{sku}/pause and /resume.
-func setPaused(paused bool) func(*call, *struct{}) error {
-	return func(c *call, _ *struct{}) error { return c.changed(c.Router.SetPaused(c.ctx, c.args[0], paused)) }
+// pauseHandler is POST /v1/skus/{sku}/pause and /resume.
+func pauseHandler(paused bool) func(*call, *struct{}) error {
+	return func(c *call, _ *struct{}) error {
+		return c.writeChangedSKU(c.Router.SetPaused(c.ctx, c.pathArgs[0], paused))
+	}
 }
 
-// changed answers with the SKU after a change, or with its error. When the SKU can't be read the
+// writeChangedSKU answers with the SKU after a change, or with its error. When the SKU can't be read the
 // change is done all the same, so the answer is then only what is known of it.
-func (c *call) changed(res router.Changed, err error) error {
+func (c *call) writeChangedSKU(res router.Changed, err error) error {
 	if err != nil {
 		return err
 	}
@@ -115,50 +117,50 @@ func (c *call) changed(res router.Changed, err error) error {
 	if res.Created {
 		status = http.StatusCreated
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, readBack)
+	ctx, cancel := context.WithTimeout(c.ctx, readBackTimeout)
 	defer cancel()
-	stock, err := c.Router.Stock(ctx, c.args[0], true)
+	stock, err := c.Router.Stock(ctx, c.pathArgs[0], true)
 	if err != nil {
-		c.etag(res.Version)
-		c.document(status, res.SKUVersion)
+		c.setETag(res.Version)
+		c.writeJSON(status, res.SKUVersion)
 		return nil
 	}
 	sku := stock.SKU()
 	sku.Effect = res.Effect
-	c.etag(sku.Version)
-	c.document(status, sku)
+	c.setETag(sku.Version)
+	c.writeJSON(status, sku)
 	return nil
 }
 
 // getSKU is GET /v1/skus/{sku}.
 func getSKU(c *call) error {
-	stock, err := c.Router.Stock(c.ctx, c.args[0], c.strong())
+	stock, err := c.Router.Stock(c.ctx, c.pathArgs[0], c.wantsStrongConsistency())
 	if err != nil {
 		return err
 	}
-	c.etag(stock.Anchor.Policy.PublicVersion())
-	return c.answer(stock.SKU(), nil)
+	c.setETag(stock.Anchor.Policy.PublicVersion())
+	return c.writeJSONOrFail(stock.SKU(), nil)
 }
 
-// audit is GET /v1/skus/{sku}/audit.
-func audit(c *call) error {
-	stock, err := c.Router.Stock(c.ctx, c.args[0], true)
+// reconcileStock is GET /v1/skus/{sku}/audit.
+func reconcileStock(c *call) error {
+	stock, err := c.Router.Stock(c.ctx, c.pathArgs[0], true)
 	if err != nil {
 		return err
 	}
-	return c.answer(stock.Audit(), nil)
+	return c.writeJSONOrFail(stock.Audit(), nil)
 }
 
-// page is how many rows the client wants.
-func (q *request) page() int {
+// pageSize is how many rows the client wants.
+func (q *request) pageSize() int {
 	if n, err := strconv.Atoi(q.query.Get("limit")); err == nil {
 		return n
 	}
-	return defaultPage
+	return defaultPageSize
 }
 
-// next is the cursor of the next page as documents have it.
-func next(cursor string) *string {
+// nextCursorOrNil is the cursor of the next page as documents have it.
+func nextCursorOrNil(cursor string) *string {
 	if cursor == "" {
 		return nil
 	}
@@ -166,66 +168,68 @@ func next(cursor string) *string {
 }
 
 // getBuyer is GET /v1/skus/{sku}/buyers/{buyer}.
-func getBuyer(c *call) error { return c.answer(c.Router.Buyer(c.ctx, c.args[0], c.args[1], false)) }
+func getBuyer(c *call) error {
+	return c.writeJSONOrFail(c.Router.Buyer(c.ctx, c.pathArgs[0], c.pathArgs[1], false))
+}
 
 // resetBuyer is DELETE /v1/skus/{sku}/buyers/{buyer}.
 func resetBuyer(c *call, _ *struct{}) error {
-	_, err := c.Router.Buyer(c.ctx, c.args[0], c.args[1], true)
-	return c.noContent(err)
+	_, err := c.Router.Buyer(c.ctx, c.pathArgs[0], c.pathArgs[1], true)
+	return c.writeNoContentOrFail(err)
 }
 
 // listReservations is GET /v1/skus/{sku}/reservations: what buyers hold, for those who help them.
 func listReservations(c *call) error {
 	age, _ := strconv.Atoi(c.query.Get("older_than")) // 0 when it was not given
 	found, cursor, err := c.Router.OpenReservations(c.ctx, router.OpenQuery{
-		SKU: c.args[0], BuyerID: c.query.Get("buyer"), Key: c.query.Get("key"), Age: time.Duration(age) * time.Second,
-		Cursor: c.query.Get("cursor"), Limit: c.page(),
+		SKU: c.pathArgs[0], BuyerID: c.query.Get("buyer"), Key: c.query.Get("key"), Age: time.Duration(age) * time.Second,
+		Cursor: c.query.Get("cursor"), Limit: c.pageSize(),
 	})
-	return c.reservations(found, cursor, err)
+	return c.writeReservationPage(found, cursor, err)
 }
 
 // findReservations is GET /v1/reservations: what somebody holds and has bought, or what was sold ahead.
 func findReservations(c *call) error {
-	ask := router.OpenQuery{
-		BuyerID: c.query.Get("buyer"), Key: c.query.Get("key"), Reference: c.query.Get("reference"), Sold: true, Cursor: c.query.Get("cursor"), Limit: c.page(),
-		SKU: c.query.Get("sku"), Preorders: preorders[c.query.Get("preorders")], Ended: c.yes("ended"), Spelling: spellings[c.query.Get("spelling")],
+	query := router.OpenQuery{
+		BuyerID: c.query.Get("buyer"), Key: c.query.Get("key"), Reference: c.query.Get("reference"), Sold: true, Cursor: c.query.Get("cursor"), Limit: c.pageSize(),
+		SKU: c.query.Get("sku"), Preorders: preorderFiltersByName[c.query.Get("preorders")], Ended: c.boolParam("ended"), Spelling: matchModesByName[c.query.Get("spelling")],
 	}
-	if ask.BuyerID+ask.Key+ask.Reference == "" && ask.Preorders == 0 {
-		c.badParam("buyer", "is missing: at least one of buyer, key, reference, and preorders is required")
-		return c.faults()
+	if query.BuyerID+query.Key+query.Reference == "" && query.Preorders == 0 {
+		c.addParamError("buyer", "is missing: at least one of buyer, key, reference, and preorders is required")
+		return c.validationError()
 	}
-	found, cursor, err := c.Router.OpenReservations(c.ctx, ask)
-	return c.reservations(found, cursor, err)
+	found, cursor, err := c.Router.OpenReservations(c.ctx, query)
+	return c.writeReservationPage(found, cursor, err)
 }
 
-var spellings = map[string]allocator.Spelling{"any": allocator.AnySpelling, "part": allocator.AnyPart}
+var matchModesByName = map[string]allocator.Spelling{"any": allocator.AnySpelling, "part": allocator.AnyPart}
 
-var preorders = map[string]allocator.Preorders{"waiting": allocator.PreordersWaiting, "ready": allocator.PreordersReady}
+var preorderFiltersByName = map[string]allocator.Preorders{"waiting": allocator.PreordersWaiting, "ready": allocator.PreordersReady}
 
-// reservations answers with a page of those that the sender may see.
-func (c *call) reservations(found []allocator.Reservation, cursor string, err error) error {
-	page := api.ReservationPage{Data: []api.Reservation{}, NextCursor: next(cursor)}
+// writeReservationPage answers with a page of those that the sender may see.
+func (c *call) writeReservationPage(found []allocator.Reservation, cursor string, err error) error {
+	page := api.ReservationPage{Data: []api.Reservation{}, NextCursor: nextCursorOrNil(cursor)}
 	for i := range found {
-		if c.permitReservation(&found[i]) == nil {
-			page.Data = append(page.Data, router.Document(c.ids, &found[i]))
+		if c.authorizeReservation(&found[i]) == nil {
+			page.Data = append(page.Data, router.Document(c.idCodec, &found[i]))
 		}
 	}
-	return c.answer(page, err)
+	return c.writeJSONOrFail(page, err)
 }
 
-// release is POST /v1/skus/{sku}/reservations/{id}/release. The reason is for those who ask later why a buyer's
+// releaseReservation is POST /v1/skus/{sku}/reservations/{id}/release. The reason is for those who ask later why a buyer's
 // units are gone: it is in the log.
-func release(c *call, body *api.ReleaseRequest) error {
-	c.seen.detail = body
-	sku, id := c.args[0], c.args[1]
-	held, err := c.Router.Reservation(c.ctx, id)
-	if err == nil && !slices.ContainsFunc(held.Lines, func(l allocator.Line) bool { return string(l.SKU) == sku }) {
+func releaseReservation(c *call, body *api.ReleaseRequest) error {
+	c.record.auditDetail = body
+	sku, id := c.pathArgs[0], c.pathArgs[1]
+	reservation, err := c.Router.Reservation(c.ctx, id)
+	if err == nil && !slices.ContainsFunc(reservation.Lines, func(l allocator.Line) bool { return string(l.SKU) == sku }) {
 		err = router.UnknownID(id)
 	}
 	if err != nil {
 		return err
 	}
-	return c.cancelNow(&held)
+	return c.cancelAndRespond(&reservation)
 }
 
 // eraseBuyer is POST /v1/buyers/erase. The buyer is in the body, since paths are logged.
@@ -234,7 +238,7 @@ func eraseBuyer(c *call, body *api.EraseBuyerRequest) error {
 	if err != nil {
 		return err
 	}
-	done := api.ErasedBuyer{Erased: erased, Silent: append([]string{}, c.History.Erase(c.ctx, body.BuyerID)...)}
-	c.seen.detail = done
-	return c.answer(&done, nil)
+	result := api.ErasedBuyer{Erased: erased, Silent: append([]string{}, c.History.Erase(c.ctx, body.BuyerID)...)}
+	c.record.auditDetail = result
+	return c.writeJSONOrFail(&result, nil)
 }

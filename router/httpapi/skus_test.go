@@ -27,14 +27,14 @@ func TestPutSKU(t *testing.T) {
 		"metadata":{"z":[1, 2.50, 12345678901234567890], "a" : "\u0041\/", "o":{}}}`
 	a := h.do("PUT", "/v1/skus/new.sku:1_a-B", body, "If-None-Match: *", "Idempotency-Key: p")
 	var s api.SKU
-	a.want(http.StatusCreated).decode(&s)
+	a.wantStatus(http.StatusCreated).decode(&s)
 	starts := time.Date(2026, 11, 27, 18, 0, 0, 123e6, time.UTC)
 	want := allocator.Policy{
 		Version: 0, SafetyStock: 5, MaxPerReservation: 4, MaxPerBuyer: 2, DefaultTTL: 60_000, MaxTTL: 120_000,
 		SaleStarts: allocator.Millis(starts.UnixMilli()), SaleEnds: allocator.Millis(starts.Add(6*time.Hour - 123*time.Millisecond).UnixMilli()),
 		LateConfirm: allocator.LateConfirmReject, Watch: true,
 	}
-	put := h.last().(*allocator.PutSKU)
+	put := h.lastCommand().(*allocator.PutSKU)
 	if put.Policy != want || put.OnHand != 500 || !put.IfNoneMatch || put.IfMatch != 0 || put.SKU != "new.sku:1_a-B" {
 		t.Errorf("the shard got %+v", put)
 	}
@@ -48,65 +48,65 @@ func TestPutSKU(t *testing.T) {
 	}
 
 	a = h.do("PUT", "/v1/skus/new.sku:1_a-B", `{}`, `If-Match: "1"`)
-	a.want(http.StatusOK).decode(&s)
+	a.wantStatus(http.StatusOK).decode(&s)
 	defaults := allocator.Policy{DefaultTTL: allocator.DefaultTTL, MaxTTL: allocator.MaxTTL}
-	if put := h.last().(*allocator.PutSKU); put.Policy != defaults || put.HasOnHand || put.Metadata != nil || put.IfMatch != 1 {
+	if put := h.lastCommand().(*allocator.PutSKU); put.Policy != defaults || put.HasOnHand || put.Metadata != nil || put.IfMatch != 1 {
 		t.Errorf("the shard got %+v", put)
 	}
 	if a.Header.Get("ETag") != `"2"` {
 		t.Errorf("ETag %s", a.Header.Get("ETag"))
 	}
 	for _, present := range []string{`*`, `W/"3"`, `"1", W/"4" ,"2"`} {
-		h.do("PUT", "/v1/skus/new.sku:1_a-B", `{}`, `If-Match: `+present).want(http.StatusOK)
+		h.do("PUT", "/v1/skus/new.sku:1_a-B", `{}`, `If-Match: `+present).wantStatus(http.StatusOK)
 	}
-	h.do("PUT", "/v1/skus/new.sku:1_a-B", `{}`, `If-Match: "3", "4"`).problem(http.StatusPreconditionFailed, "precondition-failed")
-	h.do("PUT", "/v1/skus/none", `{}`, `If-Match: *`).problem(http.StatusNotFound, "sku-not-found")
-	h.do("PUT", "/v1/skus/none", `{"on_hand":1}`, `If-Match: *`).problem(http.StatusBadRequest, problems.Invalid)
-	h.do("PUT", "/v1/skus/demo", `{"on_hand":1}`).problem(http.StatusConflict, "sku-exists")
-	if p := h.do("PUT", "/v1/skus/demo", `{}`, `If-Match: "7"`).problem(http.StatusPreconditionFailed, "precondition-failed"); !strings.Contains(p.Detail, "use a new key") {
+	h.do("PUT", "/v1/skus/new.sku:1_a-B", `{}`, `If-Match: "3", "4"`).wantProblem(http.StatusPreconditionFailed, "precondition-failed")
+	h.do("PUT", "/v1/skus/none", `{}`, `If-Match: *`).wantProblem(http.StatusNotFound, "sku-not-found")
+	h.do("PUT", "/v1/skus/none", `{"on_hand":1}`, `If-Match: *`).wantProblem(http.StatusBadRequest, problems.Invalid)
+	h.do("PUT", "/v1/skus/demo", `{"on_hand":1}`).wantProblem(http.StatusConflict, "sku-exists")
+	if p := h.do("PUT", "/v1/skus/demo", `{}`, `If-Match: "7"`).wantProblem(http.StatusPreconditionFailed, "precondition-failed"); !strings.Contains(p.Detail, "use a new key") {
 		t.Errorf("detail %q", p.Detail)
 	}
-	if p := h.do("PUT", "/v1/skus/demo", `{"on_hand":1}`, `If-None-Match: *`).problem(http.StatusPreconditionFailed, "precondition-failed"); !strings.HasPrefix(p.Detail, "SKU demo already exists") || p.SKU != "demo" {
+	if p := h.do("PUT", "/v1/skus/demo", `{"on_hand":1}`, `If-None-Match: *`).wantProblem(http.StatusPreconditionFailed, "precondition-failed"); !strings.HasPrefix(p.Detail, "SKU demo already exists") || p.SKU != "demo" {
 		t.Errorf("detail %q, SKU %q", p.Detail, p.SKU)
 	}
-	if p := h.do("PUT", "/v1/skus/none", `{}`).problem(http.StatusNotFound, "sku-not-found"); !strings.Contains(p.Detail, "set on_hand") {
+	if p := h.do("PUT", "/v1/skus/none", `{}`).wantProblem(http.StatusNotFound, "sku-not-found"); !strings.Contains(p.Detail, "set on_hand") {
 		t.Errorf("detail %q", p.Detail)
 	}
 }
 
-// TestPutKeepsTheStart: a PUT of a limit does not open a sale that is to open later, unless it says what it replaces.
-func TestPutKeepsTheStart(t *testing.T) {
+// TestPutDoesNotDropSaleStart: a PUT of a limit does not open a sale that is to open later, unless it says what it replaces.
+func TestPutDoesNotDropSaleStart(t *testing.T) {
 	h := newHarness(t)
 	const limit = `{"max_per_buyer":2}`
 	later := func(sku string) {
-		h.do("PUT", "/v1/skus/"+sku, `{"on_hand":5,"sale_starts_at":"2999-01-01T00:00:00Z"}`).want(http.StatusCreated)
+		h.do("PUT", "/v1/skus/"+sku, `{"on_hand":5,"sale_starts_at":"2999-01-01T00:00:00Z"}`).wantStatus(http.StatusCreated)
 	}
 	later("demo2")
-	p := h.do("PUT", "/v1/skus/demo2", limit).problem(http.StatusConflict, "sale-start-dropped")
+	p := h.do("PUT", "/v1/skus/demo2", limit).wantProblem(http.StatusConflict, "sale-start-dropped")
 	if !strings.Contains(p.Detail, "2999-01-01") || !strings.Contains(p.Detail, "PATCH") || !strings.Contains(p.Detail, "If-Match") {
 		t.Error(p.Detail)
 	}
-	h.do("PUT", "/v1/skus/demo2", `{"sale_starts_at":"2026-01-01T00:00:00Z"}`).want(http.StatusOK)
-	h.do("PUT", "/v1/skus/demo2", limit).want(http.StatusOK) // it is open
+	h.do("PUT", "/v1/skus/demo2", `{"sale_starts_at":"2026-01-01T00:00:00Z"}`).wantStatus(http.StatusOK)
+	h.do("PUT", "/v1/skus/demo2", limit).wantStatus(http.StatusOK) // it is open
 	for i, ifMatch := range []string{`*`, `"1"`} {
 		sku := "later" + strconv.Itoa(i)
 		later(sku)
-		h.do("PUT", "/v1/skus/"+sku, limit, "If-Match: "+ifMatch).want(http.StatusOK)
+		h.do("PUT", "/v1/skus/"+sku, limit, "If-Match: "+ifMatch).wantStatus(http.StatusOK)
 	}
 }
 
 // TestPutDefaults covers the default TTL when only the longest is given.
 func TestPutDefaults(t *testing.T) {
 	h := newHarness(t)
-	h.do("PUT", "/v1/skus/short", `{"on_hand":0,"max_ttl_seconds":60}`).want(http.StatusCreated)
-	if p := h.last().(*allocator.PutSKU).Policy; p.DefaultTTL != 60_000 || p.MaxTTL != 60_000 {
+	h.do("PUT", "/v1/skus/short", `{"on_hand":0,"max_ttl_seconds":60}`).wantStatus(http.StatusCreated)
+	if p := h.lastCommand().(*allocator.PutSKU).Policy; p.DefaultTTL != 60_000 || p.MaxTTL != 60_000 {
 		t.Errorf("got %+v", p)
 	}
 }
 
 // TestPatchSKU: a merge patch changes what it names and nothing else, and null resets.
 func TestPatchSKU(t *testing.T) {
-	h := newGoods(t)
+	h := newUpgradedHarness(t)
 	// Every field that PUT takes but on_hand, with another value than the default.
 	full := map[string]any{
 		"safety_stock": 5.0, "backorder_limit": 3.0, "expected_at": "2026-12-01T00:00:00.000Z", "low_at": 20.0, "max_per_reservation": 4.0, "max_per_buyer": 2.0, "default_ttl_seconds": 60.0, "max_ttl_seconds": 120.0,
@@ -119,11 +119,11 @@ func TestPatchSKU(t *testing.T) {
 		}
 	}
 	body, _ := json.Marshal(full)
-	h.do("PUT", "/v1/skus/demo", string(body)).want(http.StatusOK)
+	h.do("PUT", "/v1/skus/demo", string(body)).wantStatus(http.StatusOK)
 	// shown is what GET says of those fields.
 	shown := func() map[string]any {
 		var all map[string]any
-		h.do("GET", "/v1/skus/demo", "").want(http.StatusOK).decode(&all)
+		h.do("GET", "/v1/skus/demo", "").wantStatus(http.StatusOK).decode(&all)
 		maps.DeleteFunc(all, func(name string, _ any) bool { return full[name] == nil })
 		return all
 	}
@@ -140,7 +140,7 @@ func TestPatchSKU(t *testing.T) {
 			if name == "max_per_buyer" && patch.body == "null" { // limit_group needs it
 				patch.body, patch.want = "1", 1.0
 			}
-			h.do("PATCH", "/v1/skus/demo", `{"`+name+`":`+patch.body+`}`, "Content-Type: application/merge-patch+json").want(http.StatusOK)
+			h.do("PATCH", "/v1/skus/demo", `{"`+name+`":`+patch.body+`}`, "Content-Type: application/merge-patch+json").wantStatus(http.StatusOK)
 			want := maps.Clone(full)
 			if want[name] = patch.want; patch.want == nil {
 				delete(want, name)
@@ -151,50 +151,50 @@ func TestPatchSKU(t *testing.T) {
 		}
 	}
 	var s api.SKU
-	h.do("PATCH", "/v1/skus/demo", `{"metadata":{"a":null,"b":{"c":12345678901234567890,"<":1.50,"x":{"y":null}}}}`).want(http.StatusOK).decode(&s)
+	h.do("PATCH", "/v1/skus/demo", `{"metadata":{"a":null,"b":{"c":12345678901234567890,"<":1.50,"x":{"y":null}}}}`).wantStatus(http.StatusOK).decode(&s)
 	if got := string(s.Metadata); got != `{"b":{"<":1.50,"c":12345678901234567890,"e":2,"x":{}}}` {
 		t.Errorf("metadata %s", got)
 	}
 }
 
-// TestPatchIsRefused: what fits only the policy that is there is checked against it.
-func TestPatchIsRefused(t *testing.T) {
+// TestPatchIsValidatedAgainstCurrentPolicy: what fits only the policy that is there is checked against it.
+func TestPatchIsValidatedAgainstCurrentPolicy(t *testing.T) {
 	h := newHarness(t)
 	for patch, where := range map[string]string{
 		`{"max_ttl_seconds":60}`:                                 "/default_ttl_seconds",
 		`{"sale_ends_at":"2026-11-27T18:00:00Z"}`:                "/sale_ends_at",
 		`{"metadata":{"b":"` + strings.Repeat("x", 4000) + `"}}`: "/metadata",
 	} {
-		h.do("PUT", "/v1/skus/demo", `{"sale_starts_at":"2026-11-27T18:00:00Z","metadata":{"a":"`+strings.Repeat("x", 100)+`"}}`).want(http.StatusOK)
-		version := h.version("demo")
-		p := h.do("PATCH", "/v1/skus/demo", patch).problem(http.StatusBadRequest, problems.Invalid)
-		if got := places(t, p.Errors); !slices.Equal(got, []string{where}) || h.version("demo") != version {
+		h.do("PUT", "/v1/skus/demo", `{"sale_starts_at":"2026-11-27T18:00:00Z","metadata":{"a":"`+strings.Repeat("x", 100)+`"}}`).wantStatus(http.StatusOK)
+		version := h.skuVersion("demo")
+		p := h.do("PATCH", "/v1/skus/demo", patch).wantProblem(http.StatusBadRequest, problems.Invalid)
+		if got := errorLocations(t, p.Errors); !slices.Equal(got, []string{where}) || h.skuVersion("demo") != version {
 			t.Errorf("%.40s: faults at %q, want %q", patch, got, where)
 		}
 	}
-	h.do("PATCH", "/v1/skus/demo", `{}`, `If-Match: "99"`).problem(http.StatusPreconditionFailed, "precondition-failed")
-	h.do("PATCH", "/v1/skus/none", `{}`).problem(http.StatusNotFound, "sku-not-found")
+	h.do("PATCH", "/v1/skus/demo", `{}`, `If-Match: "99"`).wantProblem(http.StatusPreconditionFailed, "precondition-failed")
+	h.do("PATCH", "/v1/skus/none", `{}`).wantProblem(http.StatusNotFound, "sku-not-found")
 }
 
-// version is that of a SKU's policy.
-func (h *harness) version(sku string) uint64 {
+// skuVersion is that of a SKU's policy.
+func (h *harness) skuVersion(sku string) uint64 {
 	var s api.SKU
-	h.do("GET", "/v1/skus/"+sku, "").want(http.StatusOK).decode(&s)
+	h.do("GET", "/v1/skus/"+sku, "").wantStatus(http.StatusOK).decode(&s)
 	return s.Version
 }
 
-// TestSKU covers reading a SKU: its fields have the names that PUT takes.
-func TestSKU(t *testing.T) {
+// TestGetSKU covers reading a SKU: its fields have the names that PUT takes.
+func TestGetSKU(t *testing.T) {
 	h := newHarness(t)
 	for _, query := range []string{"", "?consistency=strong"} {
 		var s api.SKU
 		a := h.do("GET", "/v1/skus/demo"+query, "")
-		a.want(http.StatusOK).decode(&s)
+		a.wantStatus(http.StatusOK).decode(&s)
 		if s.SKU != "demo" || s.Available != 1000 || len(s.Buckets) != 1 || s.AsOf == 0 || a.Header.Get("ETag") != `"1"` {
 			t.Errorf("got %+v", s)
 		}
 	}
-	h.do("GET", "/v1/skus/none", "").problem(http.StatusNotFound, "sku-not-found")
+	h.do("GET", "/v1/skus/none", "").wantProblem(http.StatusNotFound, "sku-not-found")
 	shown, taken := fieldNames(api.SKU{}), fieldNames(api.PutSKURequest{})
 	for name := range taken {
 		if !shown[name] {
@@ -218,129 +218,129 @@ func fieldNames(v any) map[string]bool {
 func TestStockChanges(t *testing.T) {
 	h := newHarness(t)
 	var s api.SKU
-	h.do("POST", "/v1/skus/demo/restock", `{"quantity":5,"reference":"d"}`, "Idempotency-Key: r").want(http.StatusOK).decode(&s)
+	h.do("POST", "/v1/skus/demo/restock", `{"quantity":5,"reference":"d"}`, "Idempotency-Key: r").wantStatus(http.StatusOK).decode(&s)
 	if s.OnHand != 1005 {
 		t.Errorf("on_hand %d", s.OnHand)
 	}
-	h.do("POST", "/v1/skus/demo/adjust", `{"delta":-5,"reason":"damaged"}`).want(http.StatusOK).decode(&s)
+	h.do("POST", "/v1/skus/demo/adjust", `{"delta":-5,"reason":"damaged"}`).wantStatus(http.StatusOK).decode(&s)
 	if s.OnHand != 1000 {
 		t.Errorf("on_hand %d", s.OnHand)
 	}
-	p := h.do("POST", "/v1/skus/mug/adjust", `{"delta":-11,"reason":"lost"}`).problem(http.StatusConflict, "below-reserved")
+	p := h.do("POST", "/v1/skus/mug/adjust", `{"delta":-11,"reason":"lost"}`).wantProblem(http.StatusConflict, "below-reserved")
 	if *p.Requested != 11 || *p.Available != 10 {
 		t.Errorf("got %+v", p)
 	}
-	h.do("POST", "/v1/skus/demo/pause", "").want(http.StatusOK).decode(&s)
+	h.do("POST", "/v1/skus/demo/pause", "").wantStatus(http.StatusOK).decode(&s)
 	if !s.Paused {
 		t.Error("not paused")
 	}
-	h.do("POST", "/v1/skus/demo/resume", "{}").want(http.StatusOK).decode(&s)
+	h.do("POST", "/v1/skus/demo/resume", "{}").wantStatus(http.StatusOK).decode(&s)
 	if s.Paused {
 		t.Error("not resumed")
 	}
 	for _, path := range []string{"restock", "adjust", "pause", "resume"} {
 		body := map[string]string{"restock": `{"quantity":1}`, "adjust": `{"delta":1,"reason":"x"}`}[path]
-		h.do("POST", "/v1/skus/none/"+path, body, "Idempotency-Key: k").problem(http.StatusNotFound, "sku-not-found")
+		h.do("POST", "/v1/skus/none/"+path, body, "Idempotency-Key: k").wantProblem(http.StatusNotFound, "sku-not-found")
 	}
 }
 
-// TestChangesSayWhenTheyTakeEffect: a change of policy or state says since when all
+// TestChangesReportWhenTheyTakeEffect: a change of policy or state says since when all
 // shards go by it, or which do not yet. Then the SKU can't be read back, and the change is a success all the same.
-func TestChangesSayWhenTheyTakeEffect(t *testing.T) {
+func TestChangesReportWhenTheyTakeEffect(t *testing.T) {
 	h := newHarness(t)
-	anchor := allocator.Anchor("demo", shards)
+	anchor := allocator.Anchor("demo", shardCount)
 	for _, row := range []struct{ method, path, body string }{
 		{"POST", "/v1/skus/demo/pause", ""}, {"POST", "/v1/skus/demo/resume", ""}, {"PUT", "/v1/skus/demo", "{}"},
 	} {
 		var sku api.SKU
-		h.do(row.method, row.path, row.body).want(http.StatusOK).decode(&sku)
+		h.do(row.method, row.path, row.body).wantStatus(http.StatusOK).decode(&sku)
 		if sku.EffectiveAt == 0 || sku.PendingShards != nil {
 			t.Errorf("%s: %+v", row.path, sku.Effect)
 		}
 		h.shards.SetDown(h.shards.Leader(anchor+1), true)
 		var v api.SKUVersion
-		a := h.do(row.method, row.path, row.body, "X-Timeout-Ms: 100").want(http.StatusOK)
+		a := h.do(row.method, row.path, row.body, "X-Timeout-Ms: 100").wantStatus(http.StatusOK)
 		a.decode(&v)
-		if !slices.Equal(v.PendingShards, []int{int(anchor+1) % shards}) || bytes.Contains(a.body, []byte("effective_at")) || a.Header.Get("ETag") != `"`+strconv.FormatUint(v.Version, 10)+`"` {
+		if !slices.Equal(v.PendingShards, []int{int(anchor+1) % shardCount}) || bytes.Contains(a.body, []byte("effective_at")) || a.Header.Get("ETag") != `"`+strconv.FormatUint(v.Version, 10)+`"` {
 			t.Errorf("%s with shards that can't be asked: %s", row.path, a.body)
 		}
 		h.shards.SetDown(h.shards.Leader(anchor+1), false)
 	}
 	var sku api.SKU
-	h.do("GET", "/v1/skus/demo", "").want(http.StatusOK).decode(&sku)
+	h.do("GET", "/v1/skus/demo", "").wantStatus(http.StatusOK).decode(&sku)
 	if sku.EffectiveAt != 0 || sku.PendingShards != nil {
 		t.Errorf("nothing was changed: %+v", sku.Effect)
 	}
 }
 
-// TestList covers pages.
-func TestList(t *testing.T) {
+// TestListSKUs covers pages.
+func TestListSKUs(t *testing.T) {
 	h := newHarness(t)
 	var p api.SKUPage
-	h.do("GET", "/v1/skus", "").want(http.StatusOK).decode(&p)
+	h.do("GET", "/v1/skus", "").wantStatus(http.StatusOK).decode(&p)
 	if len(p.Data) != 2 || p.NextCursor != nil {
 		t.Errorf("got %+v", p)
 	}
-	h.do("GET", "/v1/skus?limit=1", "").want(http.StatusOK).decode(&p)
+	h.do("GET", "/v1/skus?limit=1", "").wantStatus(http.StatusOK).decode(&p)
 	if len(p.Data) != 1 || p.NextCursor == nil {
 		t.Errorf("got %+v", p)
 	}
 	if p.Data[0].Available != nil {
 		t.Errorf("a list that was not asked for it has available: %+v", p.Data[0])
 	}
-	h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":10}`).want(http.StatusCreated) // sold out is not unknown
-	h.do("GET", "/v1/skus?with=available", "").want(http.StatusOK).decode(&p)
+	h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":10}`).wantStatus(http.StatusCreated) // sold out is not unknown
+	h.do("GET", "/v1/skus?with=available", "").wantStatus(http.StatusOK).decode(&p)
 	for i, want := range []int64{1000, 0} {
 		if got := p.Data[i].Available; got == nil || *got != want {
 			t.Errorf("%s has %v for sale, want %d", p.Data[i].SKU, got, want)
 		}
 	}
 	h.shards.SetDown("n2", true)
-	h.do("GET", "/v1/skus?with=available", "", "X-Timeout-Ms: 50").problem(http.StatusServiceUnavailable, problems.ShardUnavailable)
-	bad := h.do("GET", "/v1/skus?cursor=bad", "").problem(http.StatusBadRequest, problems.Invalid)
-	if got := places(t, bad.Errors); got[0] != "parameter cursor" {
+	h.do("GET", "/v1/skus?with=available", "", "X-Timeout-Ms: 50").wantProblem(http.StatusServiceUnavailable, problems.ShardUnavailable)
+	bad := h.do("GET", "/v1/skus?cursor=bad", "").wantProblem(http.StatusBadRequest, problems.Invalid)
+	if got := errorLocations(t, bad.Errors); got[0] != "parameter cursor" {
 		t.Errorf("faults at %q", got)
 	}
 }
 
-// TestBuyer covers what a buyer's limit counts. A buyer may be called anything.
-func TestBuyer(t *testing.T) {
+// TestGetAndResetBuyer covers what a buyer's limit counts. A buyer may be called anything.
+func TestGetAndResetBuyer(t *testing.T) {
 	h := newHarness(t)
-	h.do("PATCH", "/v1/skus/demo", `{"max_per_buyer":5}`).want(http.StatusOK)
-	h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":2,"buyer_id":"a/b é"}`).want(http.StatusCreated)
+	h.do("PATCH", "/v1/skus/demo", `{"max_per_buyer":5}`).wantStatus(http.StatusOK)
+	h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":2,"buyer_id":"a/b é"}`).wantStatus(http.StatusCreated)
 	var b api.Buyer
-	h.do("GET", "/v1/skus/demo/buyers/a%2Fb%20%C3%A9", "").want(http.StatusOK).decode(&b)
+	h.do("GET", "/v1/skus/demo/buyers/a%2Fb%20%C3%A9", "").wantStatus(http.StatusOK).decode(&b)
 	if want := (api.Buyer{SKU: "demo", BuyerID: "a/b é", Counted: 2, MaxPerBuyer: 5}); b != want {
 		t.Errorf("got %+v, want %+v", b, want)
 	}
-	if a := h.do("DELETE", "/v1/skus/demo/buyers/ann", "").want(http.StatusNoContent); len(a.body) != 0 || a.Header.Get("Content-Type") != "" {
+	if a := h.do("DELETE", "/v1/skus/demo/buyers/ann", "").wantStatus(http.StatusNoContent); len(a.body) != 0 || a.Header.Get("Content-Type") != "" {
 		t.Errorf("%v %q", a.Header, a.body)
 	}
 	for _, method := range []string{"GET", "DELETE"} {
-		h.do(method, "/v1/skus/none/buyers/ann", "").problem(http.StatusNotFound, "sku-not-found")
-		h.do(method, "/v1/skus/demo/buyers/"+strings.Repeat("b", 129), "").problem(http.StatusBadRequest, problems.Invalid)
-		h.do(method, "/v1/skus/demo/buyers/%ff", "").problem(http.StatusBadRequest, problems.Invalid)
+		h.do(method, "/v1/skus/none/buyers/ann", "").wantProblem(http.StatusNotFound, "sku-not-found")
+		h.do(method, "/v1/skus/demo/buyers/"+strings.Repeat("b", 129), "").wantProblem(http.StatusBadRequest, problems.Invalid)
+		h.do(method, "/v1/skus/demo/buyers/%ff", "").wantProblem(http.StatusBadRequest, problems.Invalid)
 	}
 }
 
-// TestAudit covers the figures of an audit: in - out = held + sold.
-func TestAudit(t *testing.T) {
+// TestStockReconciliation covers the figures of an audit: in - out = held + sold.
+func TestStockReconciliation(t *testing.T) {
 	h := newHarness(t)
-	id := h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":10}`).reservation(http.StatusCreated).ID
-	h.do("POST", "/v1/reservations/"+id+"/confirm", `{"lines":[{"sku":"demo","quantity":4}]}`).want(http.StatusOK)
+	id := h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":10}`).wantReservation(http.StatusCreated).ID
+	h.do("POST", "/v1/reservations/"+id+"/confirm", `{"lines":[{"sku":"demo","quantity":4}]}`).wantStatus(http.StatusOK)
 	h.shards.Waiting = map[allocator.ShardID]int{1: 4}
 	var a api.Audit
-	h.do("GET", "/v1/skus/demo/audit", "").want(http.StatusOK).decode(&a)
+	h.do("GET", "/v1/skus/demo/audit", "").wantStatus(http.StatusOK).decode(&a)
 	sold := int64(0)
 	for _, s := range a.Shards {
-		if sold += s.Sold; s.In-s.Out != s.Held+s.Sold || s.Anchor != (s.Shard == int(allocator.Anchor("demo", shards))) || len(s.Hash) != 16 || s.Waiting != map[bool]int{true: 4}[s.Shard == 1] {
+		if sold += s.Sold; s.In-s.Out != s.Held+s.Sold || s.Anchor != (s.Shard == int(allocator.Anchor("demo", shardCount))) || len(s.Hash) != 16 || s.Waiting != map[bool]int{true: 4}[s.Shard == 1] {
 			t.Errorf("got %+v", s)
 		}
 	}
-	if !a.Balanced || a.SoldOut || len(a.Shards) != shards || sold != 4 || a.OnHand != 1000 || a.Committed != 4 {
+	if !a.Balanced || a.SoldOut || len(a.Shards) != shardCount || sold != 4 || a.OnHand != 1000 || a.Committed != 4 {
 		t.Errorf("got %+v", a)
 	}
-	h.do("GET", "/v1/skus/none/audit", "").problem(http.StatusNotFound, "sku-not-found")
+	h.do("GET", "/v1/skus/none/audit", "").wantProblem(http.StatusNotFound, "sku-not-found")
 }
 
 // TestCluster covers the cluster's document, which has the retention.
@@ -348,7 +348,7 @@ func TestCluster(t *testing.T) {
 	h := newHarness(t)
 	h.shards.SetDown("n2", true) // leads shard 1
 	var c api.Cluster
-	a := h.do("GET", "/v1/cluster", "").want(http.StatusOK)
+	a := h.do("GET", "/v1/cluster", "").wantStatus(http.StatusOK)
 	a.decode(&c)
 	if c.ClusterID != "c-1" || c.RetentionSeconds != 900 || c.FailureTolerance != 0 || *c.Shards[0].Leader != "n1" || c.Shards[1].Leader != nil || len(c.Shards[0].Replicas) != 2 {
 		t.Errorf("got %+v", c)
@@ -362,39 +362,39 @@ func TestCluster(t *testing.T) {
 func TestNodes(t *testing.T) {
 	h := newHarness(t)
 	var l api.NodeList
-	h.do("GET", "/v1/nodes", "").want(http.StatusOK).decode(&l)
+	h.do("GET", "/v1/nodes", "").wantStatus(http.StatusOK).decode(&l)
 	if want := (api.NodeAddress{ID: "n1", HTTP: "http-n1", Alive: true}); l.ClusterID != "c-1" || len(l.Nodes) != 3 || l.Nodes[0] != want {
 		t.Errorf("got %+v", l)
 	}
 }
 
-// TestNamesOfShops: a SKU has the name that the shop gave it, however a client writes it in paths.
-func TestNamesOfShops(t *testing.T) {
+// TestUnusualSKUNames: a SKU has the name that the shop gave it, however a client writes it in paths.
+func TestUnusualSKUNames(t *testing.T) {
 	h := newHarness(t)
 	h.members.cluster.Format = format.Newest
 	for _, name := range []string{"212/W0-54", "TEE BLACK XL", "Mütze-M", "HC|PINK", "SET#2", "CREAM (50ml)", "..", "~x", "100%", strings.Repeat("é", 64)} {
 		at := "/v1/skus/" + api.SKUSegment(name)
 		var sku api.SKU
-		h.do("PUT", at, `{"on_hand":5}`).want(http.StatusCreated).decode(&sku)
+		h.do("PUT", at, `{"on_hand":5}`).wantStatus(http.StatusCreated).decode(&sku)
 		if sku.SKU != name {
 			t.Errorf("%q is made as %q", name, sku.SKU)
 		}
 		line, _ := json.Marshal(name)
-		h.do("POST", "/v1/reservations", `{"sku":`+string(line)+`,"quantity":1}`).want(http.StatusCreated)
-		h.do("GET", at+"/availability", "").want(http.StatusOK)
+		h.do("POST", "/v1/reservations", `{"sku":`+string(line)+`,"quantity":1}`).wantStatus(http.StatusCreated)
+		h.do("GET", at+"/availability", "").wantStatus(http.StatusOK)
 		if name[0] != '~' {
-			h.do("GET", "/v1/skus/"+url.PathEscape(name), "").want(http.StatusOK)
+			h.do("GET", "/v1/skus/"+url.PathEscape(name), "").wantStatus(http.StatusOK)
 		}
 	}
-	h.do("GET", "/v1/skus/Mu\u0308tze-M", "").want(http.StatusOK)
-	h.do("GET", "/v1/skus?prefix=TEE%20", "").want(http.StatusOK)
+	h.do("GET", "/v1/skus/Mu\u0308tze-M", "").wantStatus(http.StatusOK)
+	h.do("GET", "/v1/skus?prefix=TEE%20", "").wantStatus(http.StatusOK)
 
 	h.members.cluster.Format = format.First // a node of the first release would not start with them
 	for _, path := range []string{"/v1/skus/SET%232", "/v1/skus/" + api.SKUSegment("SET#2")} {
-		h.do("GET", path, "").problem(http.StatusBadRequest, problems.Invalid)
+		h.do("GET", path, "").wantProblem(http.StatusBadRequest, problems.Invalid)
 	}
-	h.do("POST", "/v1/reservations", `{"sku":"SET#2","quantity":1}`).problem(http.StatusBadRequest, problems.Invalid)
-	if s := h.imported("", "sku,on_hand\nA 1,5\nB,5\n"); s.Created != 1 || s.Refused != 1 {
+	h.do("POST", "/v1/reservations", `{"sku":"SET#2","quantity":1}`).wantProblem(http.StatusBadRequest, problems.Invalid)
+	if s := h.importFile("", "sku,on_hand\nA 1,5\nB,5\n"); s.Created != 1 || s.Refused != 1 {
 		t.Errorf("%+v", s)
 	}
 }

@@ -12,13 +12,13 @@ import (
 // TestWaitlist has buyers of several shards wait for a SKU that is sold out. Units go to them in their order, and to nobody
 // who just came.
 func TestWaitlist(t *testing.T) {
-	h := newGoods(t)
-	sold := h.sold("mug", 10, "zoe")
-	ids, after := make(map[string]string), h.cursor()
+	h := newUpgradedHarness(t)
+	sold := h.sellUnits("mug", 10, "zoe")
+	ids, after := make(map[string]string), h.currentEventCursor()
 	for i, buyer := range []string{"ann", "bob", "cyd", "dan", "eve"} {
 		body := fmt.Sprintf(`{"sku":"mug","quantity":1,"buyer_id":%q}`, buyer)
 		for range 2 {
-			r := h.do("POST", "/v1/waitlist", body, "Idempotency-Key: w").reservation(http.StatusCreated)
+			r := h.do("POST", "/v1/waitlist", body, "Idempotency-Key: w").wantReservation(http.StatusCreated)
 			if ids[buyer] = r.ID; r.Status != api.StatusWaiting || r.Place != int64(i+1) {
 				t.Fatalf("%s waits: %+v", buyer, r)
 			}
@@ -26,37 +26,37 @@ func TestWaitlist(t *testing.T) {
 	}
 	want := func(buyer string, status api.Status, place int64) {
 		t.Helper()
-		if r := h.do("GET", "/v1/reservations/"+ids[buyer], "").reservation(http.StatusOK); r.Status != status || r.Place != place {
+		if r := h.do("GET", "/v1/reservations/"+ids[buyer], "").wantReservation(http.StatusOK); r.Status != status || r.Place != place {
 			t.Errorf("%s: %+v", buyer, r)
 		}
 	}
 	var sku api.SKU
-	if h.do("GET", "/v1/skus/mug", "").want(http.StatusOK).decode(&sku); sku.Waiting != 5 {
+	if h.do("GET", "/v1/skus/mug", "").wantStatus(http.StatusOK).decode(&sku); sku.Waiting != 5 {
 		t.Errorf("the SKU's page: %+v", sku)
 	}
 	var page api.ReservationPage
-	if h.do("GET", "/v1/reservations?buyer=bob", "").want(http.StatusOK).decode(&page); len(page.Data) != 1 || page.Data[0].Status != api.StatusWaiting {
+	if h.do("GET", "/v1/reservations?buyer=bob", "").wantStatus(http.StatusOK).decode(&page); len(page.Data) != 1 || page.Data[0].Status != api.StatusWaiting {
 		t.Errorf("what bob has: %+v", page)
 	}
-	h.do("POST", "/v1/skus/mug/restock", `{"quantity":1}`, "Idempotency-Key: r").want(http.StatusOK)
+	h.do("POST", "/v1/skus/mug/restock", `{"quantity":1}`, "Idempotency-Key: r").wantStatus(http.StatusOK)
 	want("ann", api.StatusReserved, 0)
 	want("bob", api.StatusWaiting, 1)
-	h.do("POST", "/v1/reservations/"+ids["cyd"]+"/cancel", "").reservation(http.StatusOK)
+	h.do("POST", "/v1/reservations/"+ids["cyd"]+"/cancel", "").wantReservation(http.StatusOK)
 	want("dan", api.StatusWaiting, 2)
-	h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":1,"buyer_id":"new"}`).problem(http.StatusConflict, "insufficient-stock")
-	h.do("POST", "/v1/reservations/"+ids["ann"]+"/cancel", "").reservation(http.StatusOK)
+	h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":1,"buyer_id":"new"}`).wantProblem(http.StatusConflict, "insufficient-stock")
+	h.do("POST", "/v1/reservations/"+ids["ann"]+"/cancel", "").wantReservation(http.StatusOK)
 	want("bob", api.StatusReserved, 0)
-	h.do("POST", "/v1/reservations/"+ids["dan"]+"/confirm", "").problem(http.StatusConflict, "reservation-waiting")
-	h.do("POST", sold+"/return", `{"lines":[{"sku":"mug","quantity":3}]}`, "Idempotency-Key: back").reservation(http.StatusOK)
+	h.do("POST", "/v1/reservations/"+ids["dan"]+"/confirm", "").wantProblem(http.StatusConflict, "reservation-waiting")
+	h.do("POST", sold+"/return", `{"lines":[{"sku":"mug","quantity":3}]}`, "Idempotency-Key: back").wantReservation(http.StatusOK)
 	want("dan", api.StatusReserved, 0)
 	want("eve", api.StatusReserved, 0)
-	h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":1,"buyer_id":"new"}`).reservation(http.StatusCreated)
-	h.do("POST", "/v1/reservations/"+ids["eve"]+"/confirm", "").reservation(http.StatusOK)
-	if s := h.sums("mug"); s.Available != 0 || s.Reserved != 3 {
+	h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":1,"buyer_id":"new"}`).wantReservation(http.StatusCreated)
+	h.do("POST", "/v1/reservations/"+ids["eve"]+"/confirm", "").wantReservation(http.StatusOK)
+	if s := h.stockLevels("mug"); s.Available != 0 || s.Reserved != 3 {
 		t.Errorf("in the end: %+v", s)
 	}
 	var offered []string
-	for _, e := range h.events(after) {
+	for _, e := range h.eventsAfter(after) {
 		if e.Type == api.EventOffered {
 			offered = append(offered, e.Data.Reservation.BuyerID)
 		}

@@ -13,8 +13,8 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// resource is the name under which the compiler of schemas knows the document.
-const resource = "mem:///openapi.json"
+// resourceURL is the name under which the compiler of schemas knows the document.
+const resourceURL = "mem:///openapi.json"
 
 // Document is a parsed OpenAPI document with its schemas ready for use. It is not
 // safe for concurrent use.
@@ -34,30 +34,30 @@ func Parse(text []byte) (*Document, error) {
 	if !ok {
 		return nil, errors.New("the OpenAPI document is not an object")
 	}
-	closeObjects(root)
+	forbidUnlistedProperties(root)
 	c := jsonschema.NewCompiler()
 	c.DefaultDraft(jsonschema.Draft2020)
 	c.AssertFormat()
-	if err := c.AddResource(resource, root); err != nil {
+	if err := c.AddResource(resourceURL, root); err != nil {
 		return nil, fmt.Errorf("use the OpenAPI document: %w", err)
 	}
 	return &Document{Root: root, schemas: c}, nil
 }
 
-// closeObjects forbids fields that are not listed.
-func closeObjects(v any) {
+// forbidUnlistedProperties forbids fields that are not listed.
+func forbidUnlistedProperties(v any) {
 	switch v := v.(type) {
 	case map[string]any:
 		_, listed := v["properties"].(map[string]any)
-		if _, said := v["additionalProperties"]; listed && !said && v["type"] == "object" {
+		if _, specified := v["additionalProperties"]; listed && !specified && v["type"] == "object" {
 			v["additionalProperties"] = false
 		}
 		for _, child := range v {
-			closeObjects(child)
+			forbidUnlistedProperties(child)
 		}
 	case []any:
 		for _, child := range v {
-			closeObjects(child)
+			forbidUnlistedProperties(child)
 		}
 	}
 }
@@ -142,7 +142,7 @@ func (d *Document) CheckBody(pointer string, a Answer) error {
 		return nil
 	}
 	media := a.Header.Get("Content-Type")
-	listed := d.mediaType(pointer, media)
+	listed := d.matchMediaType(pointer, media)
 	if listed == "" {
 		return fmt.Errorf("the document does not list %s at %s", media, pointer)
 	}
@@ -161,9 +161,9 @@ func (d *Document) CheckBody(pointer string, a Answer) error {
 	return nil
 }
 
-// mediaType finds the listed media type or range that a media type falls under,
+// matchMediaType finds the listed media type or range that a media type falls under,
 // the most specific first; empty: none.
-func (d *Document) mediaType(pointer, media string) string {
+func (d *Document) matchMediaType(pointer, media string) string {
 	bare, _, _ := strings.Cut(media, ";")
 	class, _, _ := strings.Cut(bare, "/")
 	for _, listed := range []string{media, bare, class + "/*", "*/*"} {
@@ -176,7 +176,7 @@ func (d *Document) mediaType(pointer, media string) string {
 
 // CheckSchema holds a JSON text against the schema at a pointer.
 func (d *Document) CheckSchema(pointer string, body []byte) error {
-	schema, err := d.schemas.Compile(resource + "#" + pointer)
+	schema, err := d.schemas.Compile(resourceURL + "#" + pointer)
 	if err != nil {
 		return fmt.Errorf("compile the schema: %w", err)
 	}

@@ -6,16 +6,16 @@ import (
 	"testing"
 )
 
-const sample = `{"paths":{"/a/{id}":{"get":{"responses":{
+const sampleDocument = `{"paths":{"/a/{id}":{"get":{"responses":{
 	"200":{"headers":{"Request-Id":{"$ref":"#/components/headers/Request-Id"}},
 		"content":{"application/json":{"schema":{"$ref":"#/components/schemas/A"}},"text/plain":{"schema":{"type":"string"}},"image/*":{"schema":{"type":"string"}}}}}}}},
 "components":{"headers":{"Request-Id":{"required":true}},
 	"schemas":{"A":{"type":"object","properties":{"n":{"type":"integer"}},"required":["n"]}},
 	"responses":{"NotFound":{"content":{"application/json":{"schema":{"type":"string"}}}}}}}`
 
-// TestCheckFindsEveryFault holds answers against a document that are wrong in one
+// TestCheckFindsEveryMismatch holds answers against a document that are wrong in one
 // way each, and right ones.
-func TestCheckFindsEveryFault(t *testing.T) {
+func TestCheckFindsEveryMismatch(t *testing.T) {
 	for _, tc := range []struct {
 		name            string
 		method, path    string
@@ -40,7 +40,7 @@ func TestCheckFindsEveryFault(t *testing.T) {
 		{"a field of another type", "GET", "/a/{id}", 200, "r", "application/json", `{"n":"1"}`, "want integer"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			doc, err := Parse([]byte(sample))
+			doc, err := Parse([]byte(sampleDocument))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -57,7 +57,7 @@ func TestCheckFindsEveryFault(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
+func TestParseRejectsInvalidDocuments(t *testing.T) {
 	for _, text := range []string{"{", "[]"} {
 		if _, err := Parse([]byte(text)); err == nil {
 			t.Errorf("%s was taken", text)

@@ -33,7 +33,7 @@ func (j *job) action() action {
 	case a.Paused != nil:
 		return editAction{j.router, pauseEdit{j.router, j.id, *a.Paused}}
 	case a.Delta != 0:
-		return deltaAction{router: j.router, job: j.id, delta: a.Delta, reference: a.Reference, undoSince: j.undoSince}
+		return deltaAction{router: j.router, jobID: j.id, delta: a.Delta, reference: a.Reference, undoStartedAt: j.undoStartedAt}
 	case a.SoldBefore != 0:
 		return shipAction{j.router, a.SoldBefore}
 	default:
@@ -64,4 +64,4 @@ func (shipAction) cancel(context.Context, *task) error { return errNoUndo }
 
 func (shipAction) revert(context.Context, *task) error { return errNoUndo }
 
-var errNoUndo = invalidID("belongs to a bulk change with sold_before, which cannot be undone")
+var errNoUndo = invalidIDError("belongs to a bulk change with sold_before, which cannot be undone")

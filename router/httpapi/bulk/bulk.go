@@ -85,11 +85,11 @@ func Load(ctx context.Context, r *router.Router, audit *history.Recorder, id str
 		return loadLegacy(ctx, r, audit, id)
 	}
 	stored := newJob(r, id)
-	if err := stored.catchUp(ctx); err != nil || stored.length > 0 {
+	if err := stored.catchUp(ctx); err != nil || stored.entryCount > 0 {
 		return stored, err
 	}
 	legacy, err := loadLegacy(ctx, r, audit, id)
-	if err != nil || len(legacy.pieces) > 0 { // The change is from before the upgrade.
+	if err != nil || len(legacy.chunks) > 0 { // The change is from before the upgrade.
 		return legacy, err
 	}
 	return stored, nil
@@ -103,26 +103,26 @@ func fingerprint(req api.BulkRequest) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// narrow removes the SKUs that a request excludes, and checks that the expected number is left.
-func narrow(req *api.BulkRequest, skus []string) ([]string, error) {
+// applyExclusions removes the SKUs that a request excludes, and checks that the expected number is left.
+func applyExclusions(req *api.BulkRequest, skus []string) ([]string, error) {
 	excluded := slices.Sorted(slices.Values(req.Without))
 	skus = slices.DeleteFunc(skus, func(sku string) bool {
 		_, found := slices.BinarySearch(excluded, sku)
 		return found
 	})
 	if req.Expect != nil && *req.Expect != int64(len(skus)) {
-		return nil, conflict(fmt.Sprintf("the number of selected SKUs is now %d instead of the expected %d. "+
+		return nil, preconditionError(fmt.Sprintf("the number of selected SKUs is now %d instead of the expected %d. "+
 			"Nothing was changed. Review the selection and retry", len(skus), *req.Expect))
 	}
 	return skus, nil
 }
 
-// conflict returns an error with the code precondition-failed.
-func conflict(detail string) error {
+// preconditionError returns an error with the code precondition-failed.
+func preconditionError(detail string) error {
 	return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: detail}
 }
 
-// invalidID returns an error about the ID in an undo request.
-func invalidID(detail string) error {
+// invalidIDError returns an error about the ID in an undo request.
+func invalidIDError(detail string) error {
 	return &router.Invalid{Errors: []api.FieldError{api.FieldAt("/id", detail)}}
 }

@@ -20,11 +20,11 @@ const countAdvice = "Count the SKU to correct its stock"
 
 // deltaAction adds units to a SKU or removes units from it.
 type deltaAction struct {
-	router    *router.Router
-	job       string
-	delta     int64
-	reference string
-	undoSince api.Time
+	router        *router.Router
+	jobID         string
+	delta         int64
+	reference     string
+	undoStartedAt api.Time
 }
 
 func (a deltaAction) plan(_ context.Context, t *task) error {
@@ -33,13 +33,13 @@ func (a deltaAction) plan(_ context.Context, t *task) error {
 	return nil
 }
 
-// key returns the idempotency key of a plan. The first key is the one that legacy.go uses, so that a change that was
+// idempotencyKey returns the idempotency key of a plan. The first key is the one that legacy.go uses, so that a change that was
 // interrupted before an upgrade is not applied twice.
-func (a deltaAction) key(s *step) string {
+func (a deltaAction) idempotencyKey(s *step) string {
 	if s.Version == 1 {
-		return "change " + a.job
+		return "change " + a.jobID
 	}
-	return "change " + a.job + " " + strconv.FormatUint(s.Version, 10)
+	return "change " + a.jobID + " " + strconv.FormatUint(s.Version, 10)
 }
 
 // apply also seals the key. That yields the time of the movement, and it makes a rejection final: the ledger does not
@@ -48,7 +48,7 @@ func (a deltaAction) apply(ctx context.Context, t *task) error {
 	if a.router.Now().Sub(t.step.At.Time()) > maxPlanAge {
 		return a.cancel(ctx, t)
 	}
-	_, sendErr := a.send(ctx, t.sku, a.key(&t.step))
+	_, sendErr := a.send(ctx, t.sku, a.idempotencyKey(&t.step))
 	if sendErr != nil && !isRejection(sendErr) {
 		return sendErr
 	}
@@ -71,10 +71,10 @@ func (a deltaAction) cancel(ctx context.Context, t *task) error {
 	if a.delta > 0 {
 		kind = allocator.KindRestock
 	}
-	appliedAt, err := a.router.SealKey(ctx, t.sku, a.key(&t.step), kind, t.step.At)
+	appliedAt, err := a.router.SealKey(ctx, t.sku, a.idempotencyKey(&t.step), kind, t.step.At)
 	switch {
 	case hasCode(err, allocator.CodeKeyExpired):
-		return outcomePurged("the bulk change", t.sku, countAdvice)
+		return outcomePurgedError("the bulk change", t.sku, countAdvice)
 	case err != nil:
 		return err
 	case appliedAt == 0:
@@ -90,29 +90,29 @@ func (a deltaAction) cancel(ctx context.Context, t *task) error {
 // either both movements or neither.
 func (a deltaAction) revert(ctx context.Context, t *task) error {
 	opposite := &api.AdjustRequest{Delta: -a.delta, Reason: "undone", HappenedAt: t.step.At}
-	result, err := a.router.UndoMovement(ctx, t.sku, "undo "+a.job, opposite, a.undoSince)
-	t.undid = t.undid || !result.Replayed
+	result, err := a.router.UndoMovement(ctx, t.sku, "undo "+a.jobID, opposite, a.undoStartedAt)
+	t.sentRevert = t.sentRevert || !result.Replayed
 	switch {
 	case hasCode(err, allocator.CodePreconditionFailed):
-		return counted(t.sku)
+		return countedAfterChangeError(t.sku)
 	case hasCode(err, allocator.CodeKeyExpired):
-		return outcomePurged("an earlier undo", t.sku, countAdvice)
+		return outcomePurgedError("an earlier undo", t.sku, countAdvice)
 	case hasCode(err, allocator.CodeBelowReserved):
-		return unitsTaken(t.sku)
+		return unitsUnavailableError(t.sku)
 	case err == nil:
 		t.step.State = reverted
 	}
 	return err
 }
 
-// counted returns the error for a SKU whose stock was replaced after a bulk change.
-func counted(sku string) error {
-	return conflict("SKU " + sku + " was counted or re-created after the bulk change, so its stock was not " +
+// countedAfterChangeError returns the error for a SKU whose stock was replaced after a bulk change.
+func countedAfterChangeError(sku string) error {
+	return preconditionError("SKU " + sku + " was counted or re-created after the bulk change, so its stock was not " +
 		"reverted. Check its stock level, and adjust it if necessary")
 }
 
-// unitsTaken returns the error for added units that are no longer available.
-func unitsTaken(sku string) error {
+// unitsUnavailableError returns the error for added units that are no longer available.
+func unitsUnavailableError(sku string) error {
 	return &problems.Error{
 		Code: allocator.CodeBelowReserved.String(),
 		Detail: "SKU " + sku + " has fewer available units than the bulk change added, so its stock was not reverted. " +
@@ -120,8 +120,8 @@ func unitsTaken(sku string) error {
 	}
 }
 
-// outcomePurged returns the error for a command whose idempotency key may have been purged.
-func outcomePurged(request, sku, advice string) error {
+// outcomePurgedError returns the error for a command whose idempotency key may have been purged.
+func outcomePurgedError(request, sku, advice string) error {
 	return &problems.Error{
 		Code: allocator.CodeKeyExpired.String(),
 		Detail: "it is no longer known whether " + request + " was applied to SKU " + sku +

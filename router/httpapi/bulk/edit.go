@@ -42,27 +42,27 @@ func (a editAction) plan(ctx context.Context, t *task) error {
 		t.step = plan
 		t.plannedFrom = &sku
 	default:
-		t.step = step{Index: t.index, State: same}
+		t.step = step{Index: t.index, State: unchanged}
 	}
 	return nil
 }
 
 func (a editAction) apply(ctx context.Context, t *task) error {
-	return a.settle(ctx, t, changed, a.edit.send)
+	return a.resolvePlan(ctx, t, changed, a.edit.send)
 }
 
 func (a editAction) cancel(ctx context.Context, t *task) error {
-	return a.settle(ctx, t, pending, func(ctx context.Context, sku *allocator.BucketReport) (router.Changed, error) {
+	return a.resolvePlan(ctx, t, pending, func(ctx context.Context, sku *allocator.BucketReport) (router.Changed, error) {
 		return putPolicy(ctx, a.router, sku, "", "{}") // This raises only the version.
 	})
 }
 
-// settle ends a plan. If the SKU still has the planned version, settle sends a command and moves the step to the given
+// resolvePlan ends a plan. If the SKU still has the planned version, settle sends a command and moves the step to the given
 // state. Otherwise, it finds out whether the plan was applied.
-func (a editAction) settle(ctx context.Context, t *task, next state,
+func (a editAction) resolvePlan(ctx context.Context, t *task, next state,
 	send func(context.Context, *allocator.BucketReport) (router.Changed, error),
 ) error {
-	err := a.withSKU(ctx, t, func(sku *allocator.BucketReport) error {
+	err := a.retryWithSKU(ctx, t, func(sku *allocator.BucketReport) error {
 		switch {
 		case sku.Policy.Born != t.step.Born:
 			t.step.State = pending
@@ -74,7 +74,7 @@ func (a editAction) settle(ctx context.Context, t *task, next state,
 			t.effect = result.Effect
 			t.step.State = next
 		default:
-			return a.settleOutdated(ctx, t, sku)
+			return a.resolveOutdatedPlan(ctx, t, sku)
 		}
 		return nil
 	})
@@ -85,8 +85,8 @@ func (a editAction) settle(ctx context.Context, t *task, next state,
 	return err
 }
 
-// settleOutdated ends a plan whose SKU no longer has the planned version.
-func (a editAction) settleOutdated(ctx context.Context, t *task, sku *allocator.BucketReport) error {
+// resolveOutdatedPlan ends a plan whose SKU no longer has the planned version.
+func (a editAction) resolveOutdatedPlan(ctx context.Context, t *task, sku *allocator.BucketReport) error {
 	applied, err := a.edit.wasApplied(ctx, sku, &t.step)
 	switch {
 	case err != nil:
@@ -101,14 +101,14 @@ func (a editAction) settleOutdated(ctx context.Context, t *task, sku *allocator.
 }
 
 func (a editAction) revert(ctx context.Context, t *task) error {
-	return a.withSKU(ctx, t, func(sku *allocator.BucketReport) error {
+	return a.retryWithSKU(ctx, t, func(sku *allocator.BucketReport) error {
 		switch {
 		case sku.Policy.Born != t.step.Born:
-			return recreated(t.sku)
+			return recreatedError(t.sku)
 		case a.edit.isReverted(sku, &t.step):
 			t.effect = a.router.AwaitPolicy(ctx, sku)
 		default:
-			t.undid = true
+			t.sentRevert = true
 			result, err := a.edit.sendRevert(ctx, sku, &t.step)
 			if err != nil {
 				return err
@@ -120,11 +120,11 @@ func (a editAction) revert(ctx context.Context, t *task) error {
 	})
 }
 
-// withSKU reads a SKU and calls do. It starts over if a command fails because the SKU has been edited since the read.
+// retryWithSKU reads a SKU and calls do. It starts over if a command fails because the SKU has been edited since the read.
 // Another attempt may have sealed the command's key for the same reason.
-func (a editAction) withSKU(ctx context.Context, t *task, do func(*allocator.BucketReport) error) error {
+func (a editAction) retryWithSKU(ctx context.Context, t *task, do func(*allocator.BucketReport) error) error {
 	for range maxConflicts {
-		sku, err := a.read(ctx, t)
+		sku, err := a.readSKU(ctx, t)
 		if err == nil {
 			err = do(&sku)
 		}
@@ -135,9 +135,9 @@ func (a editAction) withSKU(ctx context.Context, t *task, do func(*allocator.Buc
 	return errContended
 }
 
-// read returns a task's SKU. The first call after planning reuses the read of the plan, if that is the stored plan. The
+// readSKU returns a task's SKU. The first call after planning reuses the read of the plan, if that is the stored plan. The
 // read may be outdated, but it leads only to a command that requires the planned version.
-func (a editAction) read(ctx context.Context, t *task) (allocator.BucketReport, error) {
+func (a editAction) readSKU(ctx context.Context, t *task) (allocator.BucketReport, error) {
 	sku := t.plannedFrom
 	t.plannedFrom = nil
 	if sku != nil && sku.Policy.PublicVersion() == t.step.Version && sku.Policy.Born == t.step.Born {
@@ -146,7 +146,7 @@ func (a editAction) read(ctx context.Context, t *task) (allocator.BucketReport, 
 	return a.router.AtAnchor(ctx, t.sku)
 }
 
-// recreated returns the error for a SKU that is not the one that a bulk change modified.
-func recreated(sku string) error {
-	return conflict("SKU " + sku + " was deleted and re-created after the bulk change, so it was not reverted")
+// recreatedError returns the error for a SKU that is not the one that a bulk change modified.
+func recreatedError(sku string) error {
+	return preconditionError("SKU " + sku + " was deleted and re-created after the bulk change, so it was not reverted")
 }

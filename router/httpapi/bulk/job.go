@@ -18,16 +18,16 @@ import (
 // applying them in order. An entry is accepted only from a node that has seen all earlier entries. Concurrent attempts
 // therefore agree on the selection and on the outcome for each SKU.
 type job struct {
-	router *router.Router
-	id     string
-	length int  // The number of entries that this copy includes.
-	gone   bool // Shard 0 no longer stores the entries.
+	router     *router.Router
+	id         string
+	entryCount int  // The number of entries that this copy includes.
+	evicted    bool // Shard 0 no longer stores the entries.
 
-	uploads   map[string][]string // The selections that attempts have stored before the start, by attempt.
-	header    *header             // It is nil until the job has started.
-	skus      []string            // The selection, sorted.
-	steps     []step              // The step of each SKU in skus.
-	undoSince api.Time            // The time of the first undo, or zero.
+	uploads       map[string][]string // The selections that attempts have stored before the start, by attempt.
+	header        *header             // It is nil until the job has started.
+	skus          []string            // The selection, sorted.
+	steps         []step              // The step of each SKU in skus.
+	undoStartedAt api.Time            // The time of the first undo, or zero.
 
 	// writeErr is the error with which an entry could not be stored. The attempt changes no further SKUs after that.
 	writeErr error
@@ -53,12 +53,12 @@ type header struct {
 type state string
 
 const (
-	pending  state = ""         // No command for the SKU has taken effect, and none can.
-	planned  state = "planned"  // The planned command may have taken effect, or may still do so.
-	changed  state = "changed"  // The job changed the SKU.
-	same     state = "same"     // The SKU needed no change.
-	rejected state = "rejected" // The change was rejected, and will not be retried.
-	reverted state = "reverted" // The job changed the SKU, and there is nothing left to undo.
+	pending   state = ""         // No command for the SKU has taken effect, and none can.
+	planned   state = "planned"  // The planned command may have taken effect, or may still do so.
+	changed   state = "changed"  // The job changed the SKU.
+	unchanged state = "same"     // The SKU needed no change.
+	rejected  state = "rejected" // The change was rejected, and will not be retried.
+	reverted  state = "reverted" // The job changed the SKU, and there is nothing left to undo.
 )
 
 // step is everything that a job stores about one SKU.
@@ -78,8 +78,8 @@ type step struct {
 	Detail string `json:"detail,omitempty"` // Its message, only for the first step with that code in an entry.
 }
 
-// errGone is the error for a job that was evicted.
-var errGone = &problems.Error{
+// errEvicted is the error for a job that was evicted.
+var errEvicted = &problems.Error{
 	Code: allocator.CodeKeyExpired.String(),
 	Detail: "the data of this bulk change is no longer stored, so the change cannot be continued or undone. " +
 		"Check the SKUs, and use a new bulk change to correct them",
@@ -93,27 +93,27 @@ func newJob(r *router.Router, id string) *job {
 func (j *job) catchUp(ctx context.Context) error {
 	for page := (allocator.BulkJobPage{More: true}); page.More; {
 		err := router.Insist(ctx, func() (err error) {
-			page, err = j.router.BulkJob(ctx, j.id, j.length)
+			page, err = j.router.BulkJob(ctx, j.id, j.entryCount)
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		j.gone = page.Evicted
+		j.evicted = page.Evicted
 		for _, stored := range page.Entries {
 			var e entry
 			if err := json.NewDecoder(flate.NewReader(bytes.NewReader(stored.Data))).Decode(&e); err != nil {
-				return fmt.Errorf("decode entry %d of bulk job %q: %w", j.length, j.id, err)
+				return fmt.Errorf("decode entry %d of bulk job %q: %w", j.entryCount, j.id, err)
 			}
-			j.include(&e, api.Time(stored.At))
+			j.applyEntry(&e, api.Time(stored.At))
 		}
 	}
 	return nil
 }
 
-// include applies the next entry to this copy. It takes all times from the log, because a node's clock may be wrong.
-func (j *job) include(e *entry, at api.Time) {
-	j.length++
+// applyEntry applies the next entry to this copy. It takes all times from the log, because a node's clock may be wrong.
+func (j *job) applyEntry(e *entry, at api.Time) {
+	j.entryCount++
 	if len(e.SKUs) > 0 {
 		j.uploads[e.Attempt] = append(j.uploads[e.Attempt], e.SKUs...)
 	}
@@ -133,13 +133,13 @@ func (j *job) include(e *entry, at api.Time) {
 		j.steps[s.Index] = s
 	}
 	if e.Undo {
-		j.undoSince = at
+		j.undoStartedAt = at
 	}
 }
 
-// write stores the entries that next returns, until next returns nil. next must derive each entry from the current
+// appendEntries stores the entries that next returns, until next returns nil. next must derive each entry from the current
 // state of the job, because another attempt may have stored entries in the meantime.
-func (j *job) write(ctx context.Context, next func() *entry) error {
+func (j *job) appendEntries(ctx context.Context, next func() *entry) error {
 	for e := next(); e != nil && j.writeErr == nil; e = next() {
 		j.writeErr = j.tryAppend(ctx, e)
 	}
@@ -150,20 +150,20 @@ func (j *job) write(ctx context.Context, next func() *entry) error {
 func (j *job) tryAppend(ctx context.Context, e *entry) error {
 	encoded := e.encode()
 	if len(encoded) > allocator.MaxBulkEntryLen {
-		return fmt.Errorf("entry %d of bulk job %q is too long: %d bytes", j.length, j.id, len(encoded))
+		return fmt.Errorf("entry %d of bulk job %q is too long: %d bytes", j.entryCount, j.id, len(encoded))
 	}
 	var at api.Time
 	err := router.Insist(ctx, func() (err error) {
-		at, err = j.router.AppendBulkEntry(ctx, j.id, j.length, encoded)
+		at, err = j.router.AppendBulkEntry(ctx, j.id, j.entryCount, encoded)
 		return err
 	})
 	switch {
 	case err == nil:
-		j.include(e, at)
+		j.applyEntry(e, at)
 	case hasCode(err, allocator.CodePreconditionFailed):
 		return j.catchUp(ctx)
 	case hasCode(err, allocator.CodeKeyExpired):
-		return errGone
+		return errEvicted
 	}
 	return err
 }
@@ -180,6 +180,6 @@ func (e *entry) encode() []byte {
 
 // hasCode reports whether a shard rejected a command with the given code.
 func hasCode(err error, code allocator.Code) bool {
-	refusal, ok := errors.AsType[*router.Refusal](err)
-	return ok && refusal.Code == code
+	rejection, ok := errors.AsType[*router.Refusal](err)
+	return ok && rejection.Code == code
 }

@@ -19,7 +19,7 @@ func TestStoredNames(t *testing.T) {
 		Header: &header{"f", Action{Paused: new(true), Rules: `{"low_at":1}`, Delta: 2, SoldBefore: 3, Reference: "r"}},
 		Steps: []step{
 			{Index: 1, State: planned, Version: 2, Born: 3, Before: `{"low_at":null}`, After: `{"low_at":1}`, At: 4},
-			{State: rejected, Code: "c", Detail: "d"}, {State: changed}, {State: same}, {State: reverted}, {State: pending},
+			{State: rejected, Code: "c", Detail: "d"}, {State: changed}, {State: unchanged}, {State: reverted}, {State: pending},
 		},
 	}
 	const wantEntry = `{"attempt":"a","skus":["mug"],"header":{"fingerprint":"f","paused":true,"rules":{"low_at":1},` +
@@ -31,14 +31,14 @@ func TestStoredNames(t *testing.T) {
 		t.Errorf("the entry is stored as\n%s(%v), want\n%s", got, err, wantEntry)
 	}
 
-	p := piece{
+	p := undoChunk{
 		Paused: new(true), Rules: `{"low_at":1}`, Delta: 2, Fingerprint: "f", At: 4, Undone: true, SKUs: []string{"a&b"},
 		undoData: undoData{Before: `{"low_at":null}`, Version: 3},
 	}
-	const wantPiece = `{"paused":true,"rules":{"low_at":1},"delta":2,"sum":"f","was":{"low_at":null},"version":3,` +
+	const wantChunk = `{"paused":true,"rules":{"low_at":1},"delta":2,"sum":"f","was":{"low_at":null},"version":3,` +
 		`"at":"1970-01-01T00:00:00.004Z","undone":true,"skus":["a&b"]}`
-	if got, err := json.Marshal(&p); string(got) != wantPiece {
-		t.Errorf("the format 5 piece is stored as\n%s (%v), want\n%s", got, err, wantPiece)
+	if got, err := json.Marshal(&p); string(got) != wantChunk {
+		t.Errorf("the format 5 piece is stored as\n%s (%v), want\n%s", got, err, wantChunk)
 	}
 }
 

@@ -20,11 +20,11 @@ import (
 // changes that were started before the upgrade. The undo data is written to the audit log after each round, so a crash
 // can lose it. A retry selects the SKUs again.
 
-// pieceBytes limits the SKU names of one piece, so that the piece fits into a note of the audit log.
-const pieceBytes = 24 << 10
+// maxChunkBytes limits the SKU names of one piece, so that the piece fits into a note of the audit log.
+const maxChunkBytes = 24 << 10
 
-// piece is an action together with some of the SKUs that it has changed. Released versions read this encoding.
-type piece struct {
+// undoChunk is an action together with some of the SKUs that it has changed. Released versions read this encoding.
+type undoChunk struct {
 	Paused      *bool          `json:"paused,omitzero"`
 	Rules       api.MergePatch `json:"rules,omitzero"`
 	Delta       int64          `json:"delta,omitzero"`
@@ -43,44 +43,44 @@ type undoData struct {
 
 // legacyChange is a Change whose undo data is in the audit log.
 type legacyChange struct {
-	router *router.Router
-	audit  *history.Recorder
-	id     string
-	pieces []piece  // The newest piece is first.
-	silent []string // The nodes that did not respond when the pieces were read.
+	router           *router.Router
+	audit            *history.Recorder
+	id               string
+	chunks           []undoChunk // The newest piece is first.
+	unreachableNodes []string    // The nodes that did not respond when the pieces were read.
 }
 
 // legacyOutcome is the outcome for one SKU. It keeps what is known when a command is retried.
 type legacyOutcome struct {
-	changed bool
-	store   bool // The SKU belongs in a piece.
-	data    undoData
-	effect  api.Effect
-	err     error
+	changed       bool
+	needsUndoData bool // The SKU belongs in a piece.
+	data          undoData
+	effect        api.Effect
+	err           error
 }
 
 func loadLegacy(ctx context.Context, r *router.Router, audit *history.Recorder, id string) (*legacyChange, error) {
-	notes, silent := audit.Undo(ctx, id)
-	c := &legacyChange{router: r, audit: audit, id: id, pieces: make([]piece, len(notes)), silent: silent}
+	notes, unreachable := audit.Undo(ctx, id)
+	c := &legacyChange{router: r, audit: audit, id: id, chunks: make([]undoChunk, len(notes)), unreachableNodes: unreachable}
 	for i := range notes {
-		if err := json.Unmarshal(notes[i], &c.pieces[i]); err != nil {
+		if err := json.Unmarshal(notes[i], &c.chunks[i]); err != nil {
 			return nil, err
 		}
 	}
 	return c, nil
 }
 
-// bySKU returns the deciding piece for each SKU: one that marks it as undone, or else the oldest one.
-func (c *legacyChange) bySKU() map[string]*piece {
-	pieces := make(map[string]*piece)
-	for i := range c.pieces {
-		for _, sku := range c.pieces[i].SKUs {
-			if pieces[sku] == nil || !pieces[sku].Undone {
-				pieces[sku] = &c.pieces[i]
+// chunksBySKU returns the deciding piece for each SKU: one that marks it as undone, or else the oldest one.
+func (c *legacyChange) chunksBySKU() map[string]*undoChunk {
+	chunks := make(map[string]*undoChunk)
+	for i := range c.chunks {
+		for _, sku := range c.chunks[i].SKUs {
+			if chunks[sku] == nil || !chunks[sku].Undone {
+				chunks[sku] = &c.chunks[i]
 			}
 		}
 	}
-	return pieces
+	return chunks
 }
 
 // Select implements Change.
@@ -90,7 +90,7 @@ func (c *legacyChange) Select(_ context.Context, req *api.BulkRequest, match fun
 		return nil, err
 	}
 	sum := fingerprint(*req)
-	if slices.ContainsFunc(c.pieces, func(p piece) bool { return p.Fingerprint != sum }) {
+	if slices.ContainsFunc(c.chunks, func(p undoChunk) bool { return p.Fingerprint != sum }) {
 		return nil, &problems.Error{
 			Code: allocator.CodeKeyReused.String(),
 			Detail: "this Idempotency-Key belongs to a different bulk change, or to one that was undone. " +
@@ -98,11 +98,11 @@ func (c *legacyChange) Select(_ context.Context, req *api.BulkRequest, match fun
 		}
 	}
 	if req.Filter != "" { // The SKUs that an earlier attempt has changed may no longer match.
-		skus = slices.AppendSeq(skus, maps.Keys(c.bySKU()))
+		skus = slices.AppendSeq(skus, maps.Keys(c.chunksBySKU()))
 		slices.Sort(skus)
 		skus = slices.Compact(skus)
 	}
-	return narrow(req, skus)
+	return applyExclusions(req, skus)
 }
 
 // Finished implements Change. The pieces do not show whether a change is complete.
@@ -110,72 +110,72 @@ func (*legacyChange) Finished() bool { return false }
 
 // Apply implements Change.
 func (c *legacyChange) Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error {
-	template := piece{Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta, Fingerprint: fingerprint(*req)}
-	done := c.bySKU()
+	template := undoChunk{Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta, Fingerprint: fingerprint(*req)}
+	done := c.chunksBySKU()
 	progress.Begin(skus)
 	for round := range slices.Chunk(skus, roundSize) {
 		outcomes := runLegacyRound(ctx, round, progress, func(sku string, o *legacyOutcome) error {
 			if done[sku] != nil {
 				return nil
 			}
-			return c.change(ctx, sku, req, o)
+			return c.applyToSKU(ctx, sku, req, o)
 		})
-		c.storePieces(template, round, outcomes)
+		c.storeUndoChunks(template, round, outcomes)
 	}
 	return nil
 }
 
-func (c *legacyChange) change(ctx context.Context, sku string, req *api.BulkRequest, o *legacyOutcome) error {
+func (c *legacyChange) applyToSKU(ctx context.Context, sku string, req *api.BulkRequest, o *legacyOutcome) error {
 	switch {
 	case req.Paused != nil:
-		return c.pause(ctx, sku, *req.Paused, o)
+		return c.setPaused(ctx, sku, *req.Paused, o)
 	case req.Delta != 0:
 		movement := deltaAction{router: c.router, delta: req.Delta, reference: req.Reference}
 		result, err := movement.send(ctx, sku, "change "+c.id)
 		o.changed = o.changed || !result.Replayed
-		o.store = true
+		o.needsUndoData = true
 		return err
 	case req.SoldBefore != 0:
 		_, err := c.router.ShipSold(ctx, sku, &api.ShipSKURequest{SoldBefore: req.SoldBefore})
 		o.changed = true
 		return err
 	}
-	return c.patch(ctx, sku, api.MergePatch(req.Rules), "", o)
+	return c.patchPolicy(ctx, sku, api.MergePatch(req.Rules), "", o)
 }
 
 // Undoable implements Change.
 func (c *legacyChange) Undoable() (Action, []string, error) {
-	if len(c.pieces) == 0 {
+	if len(c.chunks) == 0 {
 		detail := "does not match any bulk change that modified a SKU in the last 60 days"
-		if len(c.silent) > 0 {
+		if len(c.unreachableNodes) > 0 {
 			detail += " (some nodes are unreachable and could not be checked)"
 		}
-		return Action{}, nil, invalidID(detail)
+		return Action{}, nil, invalidIDError(detail)
 	}
-	oldest := &c.pieces[len(c.pieces)-1]
+	oldest := &c.chunks[len(c.chunks)-1]
 	action := Action{Paused: oldest.Paused, Rules: oldest.Rules, Delta: oldest.Delta}
-	return action, slices.Collect(maps.Keys(c.bySKU())), nil
+	return action, slices.Collect(maps.Keys(c.chunksBySKU())), nil
 }
 
 // Undo implements Change.
 func (c *legacyChange) Undo(ctx context.Context, progress *Progress) error {
-	pieces := c.bySKU()
-	skus := slices.Sorted(maps.Keys(pieces))
+	chunks := c.chunksBySKU()
+	skus := slices.Sorted(maps.Keys(chunks))
 	progress.Begin(skus)
 	for round := range slices.Chunk(skus, roundSize) {
 		outcomes := runLegacyRound(ctx, round, progress, func(sku string, o *legacyOutcome) error {
-			return c.revert(ctx, sku, pieces[sku], o)
+			return c.revert(ctx, sku, chunks[sku], o)
 		})
 		for i, sku := range round {
-			outcomes[i].store = !pieces[sku].Undone
+			outcomes[i].needsUndoData = !chunks[sku].Undone
 			outcomes[i].data = undoData{}
 		}
-		c.storePieces(piece{Undone: true}, round, outcomes)
+		c.storeUndoChunks(undoChunk{Undone: true}, round, outcomes)
 	}
 	return nil
 }
 
-func (c *legacyChange) revert(ctx context.Context, sku string, p *piece, o *legacyOutcome) error {
+func (c *legacyChange) revert(ctx context.Context, sku string, p *undoChunk, o *legacyOutcome) error {
 	if p.Undone {
 		return nil
 	}
@@ -184,13 +184,13 @@ func (c *legacyChange) revert(ctx context.Context, sku string, p *piece, o *lega
 	case err != nil:
 		return err
 	case api.Time(current.Created) > p.At:
-		return recreated(sku)
+		return recreatedError(sku)
 	case p.Paused != nil && current.Policy.Paused == *p.Paused && current.Policy.PublicVersion() != p.Version:
-		return conflict("SKU " + sku + " was modified after the bulk change, so it was not reverted. Pause or resume it manually")
+		return preconditionError("SKU " + sku + " was modified after the bulk change, so it was not reverted. Pause or resume it manually")
 	case p.Paused != nil:
-		return c.pause(ctx, sku, !*p.Paused, o)
+		return c.setPaused(ctx, sku, !*p.Paused, o)
 	case p.Delta == 0:
-		return c.patch(ctx, sku, p.Before, p.Rules, o)
+		return c.patchPolicy(ctx, sku, p.Before, p.Rules, o)
 	}
 	opposite := api.AdjustRequest{Delta: -p.Delta, Reason: "undone"}
 	if c.router.Agreed().Format >= format.Facts {
@@ -200,7 +200,7 @@ func (c *legacyChange) revert(ctx context.Context, sku string, p *piece, o *lega
 		result, err := c.router.UndoMovement(ctx, sku, "undo "+c.id, &opposite, api.TimeOf(c.router.Now()))
 		o.changed = o.changed || !result.Replayed
 		if hasCode(err, allocator.CodePreconditionFailed) {
-			return counted(sku)
+			return countedAfterChangeError(sku)
 		}
 		return err
 	}
@@ -233,8 +233,8 @@ func runLegacyRound(ctx context.Context, skus []string, progress *Progress,
 	return outcomes
 }
 
-// storePieces writes the changed SKUs to the audit log. SKUs with the same undo data share a piece.
-func (c *legacyChange) storePieces(template piece, skus []string, outcomes []legacyOutcome) {
+// storeUndoChunks writes the changed SKUs to the audit log. SKUs with the same undo data share a piece.
+func (c *legacyChange) storeUndoChunks(template undoChunk, skus []string, outcomes []legacyOutcome) {
 	template.At = api.TimeOf(c.router.Now())
 	groups := make(map[undoData][]string)
 	sizes := make(map[undoData]int)
@@ -247,12 +247,12 @@ func (c *legacyChange) storePieces(template piece, skus []string, outcomes []leg
 		delete(sizes, data)
 	}
 	for i, o := range outcomes {
-		if !o.store || o.err != nil {
+		if !o.needsUndoData || o.err != nil {
 			continue
 		}
 		groups[o.data] = append(groups[o.data], skus[i])
 		sizes[o.data] += len(skus[i])
-		if sizes[o.data] > pieceBytes {
+		if sizes[o.data] > maxChunkBytes {
 			flush(o.data)
 		}
 	}
@@ -261,22 +261,22 @@ func (c *legacyChange) storePieces(template piece, skus []string, outcomes []leg
 	}
 }
 
-func (c *legacyChange) pause(ctx context.Context, sku string, paused bool, o *legacyOutcome) error {
+func (c *legacyChange) setPaused(ctx context.Context, sku string, paused bool, o *legacyOutcome) error {
 	current, err := c.router.AtAnchor(ctx, sku)
 	if err != nil || current.Policy.Paused == paused && !o.changed {
 		return err
 	}
-	o.changed, o.store = true, true
+	o.changed, o.needsUndoData = true, true
 	result, err := c.router.SetPaused(ctx, sku, paused)
 	o.effect = result.Effect
 	o.data.Version = result.Version
 	return err
 }
 
-var errSame = errors.New("nothing would change")
+var errNoChange = errors.New("nothing would change")
 
-// patch applies rules to a SKU's policy. If expected is not empty, the SKU must still have the values of that patch.
-func (c *legacyChange) patch(ctx context.Context, sku string, rules, expected api.MergePatch, o *legacyOutcome) error {
+// patchPolicy applies rules to a SKU's policy. If expected is not empty, the SKU must still have the values of that patch.
+func (c *legacyChange) patchPolicy(ctx context.Context, sku string, rules, expected api.MergePatch, o *legacyOutcome) error {
 	result, err := c.router.PatchSKU(ctx, sku, 0, func(policy *api.PatchSKURequest) error {
 		before := *policy
 		if err := ApplyRules(rules, policy); err != nil {
@@ -284,18 +284,18 @@ func (c *legacyChange) patch(ctx context.Context, sku string, rules, expected ap
 		}
 		previous := router.Difference(policy, &before)
 		if previous == "" {
-			return errSame
+			return errNoChange
 		}
 		wanted := before
 		if expected != "" && (ApplyRules(expected, &wanted) != nil || router.Difference(&before, &wanted) != "") {
-			return fieldsModified(sku)
+			return fieldsModifiedError(sku)
 		}
-		o.changed, o.store = true, true
+		o.changed, o.needsUndoData = true, true
 		o.data.Before = previous
 		return nil
 	})
 	o.effect = result.Effect
-	if errors.Is(err, errSame) {
+	if errors.Is(err, errNoChange) {
 		return nil
 	}
 	return err

@@ -10,7 +10,7 @@ import (
 // pauseEdit pauses or resumes a SKU. The anchor records the last pause or resume, so other edits do not affect the undo.
 type pauseEdit struct {
 	router *router.Router
-	job    string
+	jobID  string
 	paused bool
 }
 
@@ -19,7 +19,7 @@ func (e pauseEdit) plan(sku *allocator.BucketReport, _ *step) (bool, error) {
 }
 
 func (e pauseEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.Changed, error) {
-	return e.router.SetPausedByJob(ctx, sku, e.paused, e.job)
+	return e.router.SetPausedByJob(ctx, sku, e.paused, e.jobID)
 }
 
 // wasApplied also reports true if a later pause or resume hides the outcome, so that a retry does not override it.
@@ -29,7 +29,7 @@ func (e pauseEdit) wasApplied(_ context.Context, sku *allocator.BucketReport, s 
 
 // isLastChange reports whether the step's plan is the last pause or resume of the SKU.
 func (e pauseEdit) isLastChange(sku *allocator.BucketReport, s *step) bool {
-	return sku.LastPause.Version == s.Version+1 && e.router.PausedByJob(sku, e.job)
+	return sku.LastPause.Version == s.Version+1 && e.router.PausedByJob(sku, e.jobID)
 }
 
 func (e pauseEdit) isReverted(sku *allocator.BucketReport, _ *step) bool {
@@ -38,8 +38,8 @@ func (e pauseEdit) isReverted(sku *allocator.BucketReport, _ *step) bool {
 
 func (e pauseEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.Changed, error) {
 	if !e.isLastChange(sku, s) {
-		return router.Changed{}, conflict("SKU " + string(sku.SKU) + " was paused or resumed again after the bulk " +
+		return router.Changed{}, preconditionError("SKU " + string(sku.SKU) + " was paused or resumed again after the bulk " +
 			"change, so it was not reverted. Pause or resume it manually")
 	}
-	return e.router.SetPausedByJob(ctx, sku, !e.paused, e.job)
+	return e.router.SetPausedByJob(ctx, sku, !e.paused, e.jobID)
 }

@@ -37,7 +37,7 @@ func (p *Progress) addDone(sku string, changed bool) {
 
 // addError counts a SKU that failed with an error.
 func (p *Progress) addError(sku string, err error) {
-	problem := describe(err)
+	problem := toProblem(err)
 	if problem.Retryable {
 		p.Result.Retryable++
 	}
@@ -64,5 +64,5 @@ func (p *Progress) addEffect(effect api.Effect) {
 	}
 }
 
-// describe returns the problem that a single request would have returned for an error.
-func describe(err error) *api.Problem { return problems.Describe(err, problems.Origin{Keyed: true}) }
+// toProblem returns the problem that a single request would have returned for an error.
+func toProblem(err error) *api.Problem { return problems.Describe(err, problems.Origin{Keyed: true}) }

@@ -15,13 +15,13 @@ import (
 // the undo.
 type rulesEdit struct {
 	router *router.Router
-	job    string
+	jobID  string
 	rules  api.MergePatch
 }
 
 func (e rulesEdit) plan(sku *allocator.BucketReport, s *step) (bool, error) {
 	before := router.Wanted(sku)
-	after, err := patched(sku, e.rules)
+	after, err := patchedPolicy(sku, e.rules)
 	if err != nil {
 		return false, err
 	}
@@ -32,19 +32,19 @@ func (e rulesEdit) plan(sku *allocator.BucketReport, s *step) (bool, error) {
 
 // send uses an idempotency key, under which the ledger stores a rejection. Concurrent attempts then get the same result.
 func (e rulesEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.Changed, error) {
-	return putPolicy(ctx, e.router, sku, e.key(sku.Policy.PublicVersion()), e.rules)
+	return putPolicy(ctx, e.router, sku, e.idempotencyKey(sku.Policy.PublicVersion()), e.rules)
 }
 
-// key returns the idempotency key of the plan for a version of a SKU.
-func (e rulesEdit) key(version uint64) string {
-	return "change " + e.job + " " + strconv.FormatUint(version, 10)
+// idempotencyKey returns the idempotency key of the plan for a version of a SKU.
+func (e rulesEdit) idempotencyKey(version uint64) string {
+	return "change " + e.jobID + " " + strconv.FormatUint(version, 10)
 }
 
 // wasApplied asks the ledger about the plan's key. The SKU's fields prove nothing, because other requests edit them too.
 func (e rulesEdit) wasApplied(ctx context.Context, sku *allocator.BucketReport, s *step) (bool, error) {
-	appliedAt, err := e.router.SealKey(ctx, string(sku.SKU), e.key(s.Version), allocator.KindPutSKU, s.At)
+	appliedAt, err := e.router.SealKey(ctx, string(sku.SKU), e.idempotencyKey(s.Version), allocator.KindPutSKU, s.At)
 	if hasCode(err, allocator.CodeKeyExpired) { // This must not be stored as a rejection, which an undo would skip.
-		return false, outcomePurged("the bulk change", string(sku.SKU), "Check the SKU's policy")
+		return false, outcomePurgedError("the bulk change", string(sku.SKU), "Check the SKU's policy")
 	}
 	return appliedAt != 0, err
 }
@@ -55,20 +55,20 @@ func (rulesEdit) isReverted(sku *allocator.BucketReport, s *step) bool {
 
 func (e rulesEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.Changed, error) {
 	if !hasValues(sku, s.After) {
-		return router.Changed{}, fieldsModified(string(sku.SKU))
+		return router.Changed{}, fieldsModifiedError(string(sku.SKU))
 	}
 	return putPolicy(ctx, e.router, sku, "", s.Before)
 }
 
-// fieldsModified returns the error for policy fields that were edited after a bulk change.
-func fieldsModified(sku string) error {
-	return conflict("the same policy fields of SKU " + sku + " were modified after the bulk change, so they were not reverted")
+// fieldsModifiedError returns the error for policy fields that were edited after a bulk change.
+func fieldsModifiedError(sku string) error {
+	return preconditionError("the same policy fields of SKU " + sku + " were modified after the bulk change, so they were not reverted")
 }
 
 // hasValues reports whether a SKU's policy already has the values of a patch.
 func hasValues(sku *allocator.BucketReport, patch api.MergePatch) bool {
 	current := router.Wanted(sku)
-	wanted, err := patched(sku, patch)
+	wanted, err := patchedPolicy(sku, patch)
 	return err == nil && router.Difference(&current, &wanted) == ""
 }
 
@@ -76,7 +76,7 @@ func hasValues(sku *allocator.BucketReport, patch api.MergePatch) bool {
 func putPolicy(ctx context.Context, r *router.Router, sku *allocator.BucketReport, key string,
 	patch api.MergePatch,
 ) (router.Changed, error) {
-	policy, err := patched(sku, patch)
+	policy, err := patchedPolicy(sku, patch)
 	if err != nil {
 		return router.Changed{}, err
 	}
@@ -85,8 +85,8 @@ func putPolicy(ctx context.Context, r *router.Router, sku *allocator.BucketRepor
 	return r.PutSKU(ctx, req)
 }
 
-// patched returns a SKU's policy with a patch applied. The error is a *router.Invalid.
-func patched(sku *allocator.BucketReport, patch api.MergePatch) (api.PatchSKURequest, error) {
+// patchedPolicy returns a SKU's policy with a patch applied. The error is a *router.Invalid.
+func patchedPolicy(sku *allocator.BucketReport, patch api.MergePatch) (api.PatchSKURequest, error) {
 	policy := router.Wanted(sku)
 	if err := ApplyRules(patch, &policy); err != nil {
 		return policy, err
@@ -102,9 +102,9 @@ func ApplyRules(rules api.MergePatch, policy *api.PatchSKURequest) error {
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal([]byte(rules), &fields) // The document reports any syntax error.
 	d := input.Document{Patch: true}
-	for _, own := range []string{"components", "metadata"} {
-		if fields[own] != nil {
-			d.Errors = append(d.Errors, api.FieldAt("/"+own, "cannot be set in a bulk change: set it on each SKU individually"))
+	for _, name := range []string{"components", "metadata"} {
+		if fields[name] != nil {
+			d.Errors = append(d.Errors, api.FieldAt("/"+name, "cannot be set in a bulk change: set it on each SKU individually"))
 		}
 	}
 	if d.Errors == nil {

@@ -21,7 +21,7 @@ const (
 )
 
 var (
-	errOtherRequest = &problems.Error{
+	errKeyReused = &problems.Error{
 		Code:   allocator.CodeKeyReused.String(),
 		Detail: "this Idempotency-Key belongs to a different bulk change. Nothing was changed. Use a new key",
 	}
@@ -33,7 +33,7 @@ var (
 		Code:   problems.Overloaded,
 		Detail: "other requests kept modifying the SKU. Retry the request",
 	}
-	errUnsettled = &problems.Error{
+	errOutcomeUnknown = &problems.Error{
 		Code: problems.UnknownOutcome,
 		Detail: "a shard did not respond, so the SKU may or may not have been changed. " +
 			"Retry the request, with the same Idempotency-Key if it had one",
@@ -46,12 +46,12 @@ var (
 
 // task is one attempt's work on one SKU.
 type task struct {
-	sku    string
-	index  int
-	step   step       // The step that a transition reads and updates.
-	err    error      // Why the attempt gave up on the SKU. A retry may succeed.
-	effect api.Effect // Whether all shards have acknowledged the SKU's new policy.
-	undid  bool       // This attempt has sent the command that reverts the SKU.
+	sku        string
+	index      int
+	step       step       // The step that a transition reads and updates.
+	err        error      // Why the attempt gave up on the SKU. A retry may succeed.
+	effect     api.Effect // Whether all shards have acknowledged the SKU's new policy.
+	sentRevert bool       // This attempt has sent the command that reverts the SKU.
 
 	plannedFrom *allocator.BucketReport // The SKU as this attempt read it for its plan, until the plan is applied.
 }
@@ -61,14 +61,14 @@ type transition func(ctx context.Context, t *task) error
 
 // Select implements Change. Once the job has started, it returns the stored selection.
 func (j *job) Select(ctx context.Context, req *api.BulkRequest, match func() ([]string, error)) ([]string, error) {
-	if j.header != nil || j.gone {
+	if j.header != nil || j.evicted {
 		return j.skus, j.checkRetry(req)
 	}
 	skus, err := match()
 	if err != nil {
 		return nil, err
 	}
-	skus, err = narrow(req, skus)
+	skus, err = applyExclusions(req, skus)
 	if err != nil && j.catchUp(ctx) == nil && j.header != nil { // A concurrent attempt has changed what matches.
 		return j.skus, j.checkRetry(req)
 	}
@@ -78,11 +78,11 @@ func (j *job) Select(ctx context.Context, req *api.BulkRequest, match func() ([]
 // checkRetry returns an error unless the request may continue or replay the job.
 func (j *job) checkRetry(req *api.BulkRequest) error {
 	switch {
-	case j.gone:
-		return errGone
+	case j.evicted:
+		return errEvicted
 	case j.header.Fingerprint != fingerprint(*req):
-		return errOtherRequest
-	case j.undoSince != 0:
+		return errKeyReused
+	case j.undoStartedAt != 0:
 		return errUndone
 	}
 	return nil
@@ -90,10 +90,10 @@ func (j *job) checkRetry(req *api.BulkRequest) error {
 
 // Finished implements Change.
 func (j *job) Finished() bool {
-	return j.header != nil && !slices.ContainsFunc(j.steps, func(s step) bool { return s.unfinished() })
+	return j.header != nil && !slices.ContainsFunc(j.steps, func(s step) bool { return s.isUnfinished() })
 }
 
-func (s *step) unfinished() bool { return s.State == pending || s.State == planned }
+func (s *step) isUnfinished() bool { return s.State == pending || s.State == planned }
 
 // Apply implements Change. The result includes the SKUs that earlier attempts have finished.
 func (j *job) Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error {
@@ -104,7 +104,7 @@ func (j *job) Apply(ctx context.Context, req *api.BulkRequest, skus []string, pr
 		return err
 	}
 	progress.Begin(j.skus)
-	for round := range slices.Chunk(j.tasks(func(*step) bool { return true }), roundSize) {
+	for round := range slices.Chunk(j.newTasks(func(*step) bool { return true }), roundSize) {
 		j.applyRound(ctx, round)
 		for _, t := range round {
 			j.reportApplied(t, progress)
@@ -127,7 +127,7 @@ func (j *job) start(ctx context.Context, req *api.BulkRequest, skus []string) er
 		return errTooLarge
 	}
 	attempt := rand.Text()
-	return j.write(ctx, func() *entry {
+	return j.appendEntries(ctx, func() *entry {
 		if j.header != nil {
 			return nil
 		}
@@ -143,11 +143,11 @@ func (j *job) start(ctx context.Context, req *api.BulkRequest, skus []string) er
 func (j *job) applyRound(ctx context.Context, round []*task) {
 	act := j.action()
 	for range maxConflicts {
-		if j.undoSince != 0 {
+		if j.undoStartedAt != 0 {
 			return
 		}
 		j.advance(ctx, round, pending, storingRejections(act.plan))
-		if j.undoSince == 0 {
+		if j.undoStartedAt == 0 {
 			j.advance(ctx, round, planned, storingRejections(act.apply))
 		}
 	}
@@ -160,7 +160,7 @@ func storingRejections(next transition) transition {
 		if !isRejection(err) {
 			return err
 		}
-		problem := describe(err)
+		problem := toProblem(err)
 		t.step = step{Index: t.index, State: rejected, Code: problem.Code, Detail: problem.Detail}
 		return nil
 	}
@@ -168,9 +168,9 @@ func storingRejections(next transition) transition {
 
 // isRejection reports whether an error says that the change is not possible for a SKU.
 func isRejection(err error) bool {
-	_, refused := errors.AsType[*router.Refusal](err)
+	_, isRefusal := errors.AsType[*router.Refusal](err)
 	_, invalid := errors.AsType[*router.Invalid](err)
-	return refused || invalid
+	return isRefusal || invalid
 }
 
 // reportApplied adds the stored outcome of a SKU to the result.
@@ -179,21 +179,21 @@ func (j *job) reportApplied(t *task, progress *Progress) {
 	switch s := &j.steps[t.index]; {
 	case s.State == rejected:
 		progress.addRejected(t.sku, s.Code, s.Detail)
-	case !s.unfinished():
-		progress.addDone(t.sku, s.State != same)
-	case j.undoSince != 0:
+	case !s.isUnfinished():
+		progress.addDone(t.sku, s.State != unchanged)
+	case j.undoStartedAt != 0:
 		progress.addError(t.sku, errUndone)
 	default:
-		progress.addError(t.sku, j.failure(t))
+		progress.addError(t.sku, j.unfinishedError(t))
 	}
 }
 
-// failure returns the reason why an attempt has not finished a SKU.
-func (j *job) failure(t *task) error {
+// unfinishedError returns the reason why an attempt has not finished a SKU.
+func (j *job) unfinishedError(t *task) error {
 	err := cmp.Or[error](t.err, j.writeErr, errContended)
-	mayBeApplied := j.steps[t.index].State == planned || t.undid
+	mayBeApplied := j.steps[t.index].State == planned || t.sentRevert
 	if mayBeApplied && router.Passing(err) { // The error would claim that nothing was changed.
-		return errUnsettled
+		return errOutcomeUnknown
 	}
 	return err
 }
@@ -201,11 +201,11 @@ func (j *job) failure(t *task) error {
 // Undoable implements Change.
 func (j *job) Undoable() (Action, []string, error) {
 	switch {
-	case j.gone:
-		return Action{}, nil, invalidID("belongs to a bulk change that can no longer be undone. Its undo data was " +
+	case j.evicted:
+		return Action{}, nil, invalidIDError("belongs to a bulk change that can no longer be undone. Its undo data was " +
 			"deleted to make room for newer bulk changes, or could not be restored from a backup")
 	case j.header == nil:
-		return Action{}, nil, invalidID("does not match any stored bulk change. Bulk changes are stored for up to 60 days")
+		return Action{}, nil, invalidIDError("does not match any stored bulk change. Bulk changes are stored for up to 60 days")
 	case j.header.SoldBefore != 0:
 		return Action{}, nil, errNoUndo
 	}
@@ -215,21 +215,21 @@ func (j *job) Undoable() (Action, []string, error) {
 // Undo implements Change. It first stops the job and cancels its open plans, which settles the set of changed SKUs.
 // The result covers those SKUs, and every SKU whose plan could not be canceled.
 func (j *job) Undo(ctx context.Context, progress *Progress) error {
-	err := j.write(ctx, func() *entry {
-		if j.undoSince != 0 {
+	err := j.appendEntries(ctx, func() *entry {
+		if j.undoStartedAt != 0 {
 			return nil
 		}
 		return &entry{Undo: true}
 	})
-	if errors.Is(err, errGone) {
-		j.gone = true
+	if errors.Is(err, errEvicted) {
+		j.evicted = true
 		_, _, err = j.Undoable()
 	}
 	if err != nil {
 		return err
 	}
 	act := j.action()
-	tasks := j.tasks(func(s *step) bool { return s.State == planned || s.State == changed || s.State == reverted })
+	tasks := j.newTasks(func(s *step) bool { return s.State == planned || s.State == changed || s.State == reverted })
 	for round := range slices.Chunk(tasks, roundSize) {
 		j.advance(ctx, round, planned, act.cancel)
 	}
@@ -256,14 +256,14 @@ func (j *job) Undo(ctx context.Context, progress *Progress) error {
 func (j *job) reportReverted(t *task, progress *Progress) {
 	progress.addEffect(t.effect)
 	if s := j.steps[t.index].State; s == planned || s == changed {
-		progress.addError(t.sku, j.failure(t))
+		progress.addError(t.sku, j.unfinishedError(t))
 		return
 	}
-	progress.addDone(t.sku, t.undid)
+	progress.addDone(t.sku, t.sentRevert)
 }
 
-// tasks returns a task for each SKU whose step meets a condition.
-func (j *job) tasks(wanted func(*step) bool) []*task {
+// newTasks returns a task for each SKU whose step meets a condition.
+func (j *job) newTasks(wanted func(*step) bool) []*task {
 	var tasks []*task
 	for i := range j.steps {
 		if wanted(&j.steps[i]) {
@@ -291,17 +291,17 @@ func (j *job) advance(ctx context.Context, round []*task, from state, next trans
 		due[i].err = router.Insist(ctx, func() error { return next(ctx, due[i]) })
 		return nil
 	})
-	_ = j.write(ctx, func() *entry { return j.newSteps(due, before) }) // The job keeps the error for the result.
+	_ = j.appendEntries(ctx, func() *entry { return j.entryWithNewSteps(due, before) }) // The job keeps the error for the result.
 }
 
-// newSteps returns an entry with the steps that the tasks have produced, or nil if none is left to store. It skips a
+// entryWithNewSteps returns an entry with the steps that the tasks have produced, or nil if none is left to store. It skips a
 // step if the stored step is no longer the one that the task started from, because the first outcome is binding.
-func (j *job) newSteps(tasks []*task, before []step) *entry {
+func (j *job) entryWithNewSteps(tasks []*task, before []step) *entry {
 	var e entry
 	hasDetail := make(map[string]bool)
 	for i, t := range tasks {
 		s := t.step
-		tooLate := s.State == planned && j.undoSince != 0
+		tooLate := s.State == planned && j.undoStartedAt != 0
 		if t.err != nil || s == before[i] || j.steps[t.index] != before[i] || tooLate {
 			continue
 		}

@@ -14,8 +14,8 @@ import (
 	"stockade/router/api"
 )
 
-// exported are the fields of an export, in their order. An import reads them all.
-var exported = []string{
+// exportColumns are the fields of an export, in their order. An import reads them all.
+var exportColumns = []string{
 	"sku", "available", "on_hand", "booked", "safety_stock", "backorder_limit", "low_at", "max_per_reservation", "max_per_buyer", "default_ttl_seconds", "max_ttl_seconds",
 	"late_confirm", "sale_starts_at", "sale_ends_at", "watch", "require_token", "buyer_required", "components", "metadata", "expected_at", "limit_group", "max_hold_seconds", "name",
 	"exported_at",
@@ -23,7 +23,7 @@ var exported = []string{
 
 // Headings is the first row of an export. By its byte-order mark spreadsheets know UTF-8.
 func Headings() []string {
-	row := append([]string{}, exported...)
+	row := append([]string{}, exportColumns...)
 	row[0] = "\uFEFF" + row[0]
 	return row
 }
@@ -31,31 +31,31 @@ func Headings() []string {
 // Cells is the row of a SKU in an export. The exported_at cell is empty if exportedAt is zero.
 func Cells(s *api.SKU, exportedAt api.Time, zone *time.Location) []string {
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
-	moment := func(at api.Time) string {
+	timestamp := func(at api.Time) string {
 		if at == 0 {
 			return ""
 		}
 		return at.Time().In(zone).Format("2006-01-02T15:04:05.000Z07:00")
 	}
-	there, components := max(0, s.Available-s.BackorderLimit-s.Short), "" // what may be sold ahead is no stock to begin with
-	if len(s.Components) > 0 {                                            // then it has no stock of its own
+	inStock, components := max(0, s.Available-s.BackorderLimit-s.Short), "" // what may be sold ahead is no stock to begin with
+	if len(s.Components) > 0 {                                              // then it has no stock of its own
 		text, _ := json.Marshal(s.Components)
-		there, components = 0, string(text)
+		inStock, components = 0, string(text)
 	}
 	return []string{
-		literal(s.SKU), number(there), number(s.OnHand), number(s.Booked), number(s.SafetyStock), number(s.BackorderLimit), number(s.LowAt), number(s.MaxPerReservation), number(s.MaxPerBuyer),
-		number(s.DefaultTTLSeconds), number(s.MaxTTLSeconds), string(s.LateConfirm), moment(s.SaleStartsAt), moment(s.SaleEndsAt),
-		strconv.FormatBool(s.Watch), strconv.FormatBool(s.RequireToken), strconv.FormatBool(s.BuyerRequired), components, string(s.Metadata), moment(s.ExpectedAt),
-		literal(s.LimitGroup), number(s.MaxHoldSeconds), literal(api.NameIn(s.Metadata)), moment(exportedAt),
+		protectFromSpreadsheet(s.SKU), number(inStock), number(s.OnHand), number(s.Booked), number(s.SafetyStock), number(s.BackorderLimit), number(s.LowAt), number(s.MaxPerReservation), number(s.MaxPerBuyer),
+		number(s.DefaultTTLSeconds), number(s.MaxTTLSeconds), string(s.LateConfirm), timestamp(s.SaleStartsAt), timestamp(s.SaleEndsAt),
+		strconv.FormatBool(s.Watch), strconv.FormatBool(s.RequireToken), strconv.FormatBool(s.BuyerRequired), components, string(s.Metadata), timestamp(s.ExpectedAt),
+		protectFromSpreadsheet(s.LimitGroup), number(s.MaxHoldSeconds), protectFromSpreadsheet(api.NameIn(s.Metadata)), timestamp(exportedAt),
 	}
 }
 
-// likeDate are names that are a date in some language, such as MAR-1.
-var likeDate = regexp.MustCompile(`^\pL{3,9}[-. /]?\d{1,4}$`)
+// dateLikePattern are names that are a date in some language, such as MAR-1.
+var dateLikePattern = regexp.MustCompile(`^\pL{3,9}[-. /]?\d{1,4}$`)
 
-// literal is a text that a spreadsheet keeps: not a formula, a date, or a number without its zeros.
-func literal(text string) string {
-	if strings.ContainsAny(text[:min(1, len(text))], "=+-@'0123456789") || likeDate.MatchString(text) {
+// protectFromSpreadsheet is a text that a spreadsheet keeps: not a formula, a date, or a number without its zeros.
+func protectFromSpreadsheet(text string) string {
+	if strings.ContainsAny(text[:min(1, len(text))], "=+-@'0123456789") || dateLikePattern.MatchString(text) {
 		return `="` + strings.ReplaceAll(text, `"`, `""`) + `"`
 	}
 	return text

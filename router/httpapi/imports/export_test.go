@@ -17,10 +17,10 @@ import (
 	"stockade/router/stockfile"
 )
 
-func unknown(c api.ImportColumn) bool { return c.Field == "" }
+func isUnmappedColumn(c api.ImportColumn) bool { return c.Field == "" }
 
-// TestExport: what is exported is read again, whatever the name is, and no field of a SKU is forgotten.
-func TestExport(t *testing.T) {
+// TestExportCanBeImported: what is exported is read again, whatever the name is, and no field of a SKU is forgotten.
+func TestExportCanBeImported(t *testing.T) {
 	const exportedAt api.Time = 1_790_000_000_123
 	sku := api.SKU{Sums: api.Sums{Available: 95, OnHand: 130, Booked: 120, SafetyStock: 10}, Metadata: []byte(`{"a":"b;c","name":"Two  spaces"}`)}
 	sku.BackorderLimit, sku.LowAt = 5, 20
@@ -38,7 +38,7 @@ func TestExport(t *testing.T) {
 			t.Errorf("a spreadsheet may change %s", text.String())
 		}
 		f, err := stockfile.Read(strings.NewReader(text.String()), stockfile.Options{})
-		if err != nil || len(f.Rows) != 1 || len(f.Rows[0].Errors) > 0 || slices.ContainsFunc(f.Reading.Columns, unknown) {
+		if err != nil || len(f.Rows) != 1 || len(f.Rows[0].Errors) > 0 || slices.ContainsFunc(f.Reading.Columns, isUnmappedColumn) {
 			t.Fatalf("%s: %+v, %v", text.String(), f, err)
 		}
 		r := f.Rows[0]
@@ -55,7 +55,7 @@ func TestExport(t *testing.T) {
 		}
 	}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[api.ImportSKU]()) {
-		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); !field.Anonymous && !slices.Contains(exported, name) {
+		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); !field.Anonymous && !slices.Contains(exportColumns, name) {
 			t.Errorf("an export lacks %s", name)
 		}
 	}
@@ -77,7 +77,7 @@ func TestTemplate(t *testing.T) {
 		t.Fatal(err)
 	}
 	f, err := stockfile.Read(&file, stockfile.Options{Chosen: map[string]string{"time_zone": "Europe/Berlin"}})
-	if err != nil || slices.ContainsFunc(f.Reading.Columns, unknown) {
+	if err != nil || slices.ContainsFunc(f.Reading.Columns, isUnmappedColumn) {
 		t.Fatal(f, err)
 	}
 	const want = `{"sku":"00417","max_per_buyer":2,"max_per_reservation":1,"safety_stock":3,"sale_ends_at":"2031-01-05T23:00:00.000Z","sale_starts_at":"2031-01-05T19:00:00.000Z","metadata":{"name":"Lamp"},"on_hand":12}`

@@ -31,7 +31,7 @@ func (im *Import) Adopt(index int, remote api.ImportResult, isNewSKU bool) api.I
 				errs[i] = row.WithoutUnits()
 			}
 		}
-		return im.result(index, &step{err: &router.Invalid{Errors: row.Named(errs)}})
+		return im.rowResult(index, &step{err: &router.Invalid{Errors: row.Named(errs)}})
 	}
 	remote.Line = row.Lines[0]
 	if remote.Outcome == "" && remote.Problem != nil { // Nodes of the first release send no outcome.
@@ -52,7 +52,7 @@ func (im *Import) IsAmbiguous(index int, remote api.ImportResult) bool {
 	if !im.lacksCountColumn(row) {
 		return false
 	}
-	invalid, ok := errors.AsType[*router.Invalid](im.create(new(step), row))
+	invalid, ok := errors.AsType[*router.Invalid](im.planCreate(new(step), row))
 	return ok && slices.ContainsFunc(invalid.Errors, isQuantityError)
 }
 

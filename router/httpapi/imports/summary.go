@@ -20,32 +20,32 @@ import (
 // Plan stands for what an import does to each SKU, and behind a dash for what was booked, if the file does not tell. The results must be
 // those from before it is done.
 func (im *Import) Plan(results []api.ImportResult) string {
-	all := sha256.New()
-	fmt.Fprintf(all, "%q %t %d\n", im.Delivery, im.Paused, im.OpensAt)
+	digest := sha256.New()
+	fmt.Fprintf(digest, "%q %t %d\n", im.Delivery, im.Paused, im.OpensAt)
 	for i := range results {
 		r, row := &results[i], im.File.Rows[i]
-		fmt.Fprintf(all, "%q %s %d %s %s %s %s %d\n", row.SKU, r.Outcome, r.Status, given(row.Units), given(row.Counted), given(row.Booked), row.Fields, cmp.Or(row.Time, im.CountedAt))
+		fmt.Fprintf(digest, "%q %s %d %s %s %s %s %d\n", row.SKU, r.Outcome, r.Status, formatOptional(row.Units), formatOptional(row.Counted), formatOptional(row.Booked), row.Fields, cmp.Or(row.Time, im.CountedAt))
 	}
-	plan := hex.EncodeToString(all.Sum(nil)[:8])
-	if im.booked != nil {
-		booked := sha256.Sum256(fmt.Append(nil, im.booked))
+	plan := hex.EncodeToString(digest.Sum(nil)[:8])
+	if im.assumedBooked != nil {
+		booked := sha256.Sum256(fmt.Append(nil, im.assumedBooked))
 		plan += "-" + hex.EncodeToString(booked[:8])
 	}
 	return plan
 }
 
 // Outdated refuses an import that is not what was planned any more.
-func Outdated(planned, now string) error {
+func Outdated(planned, current string) error {
 	detail := "the import no longer matches its plan: create a new plan with dry_run=1"
-	_, then, _ := strings.Cut(planned, "-")
-	if _, booked, counts := strings.Cut(now, "-"); counts && then != "" && then != booked {
+	_, plannedBooked, _ := strings.Cut(planned, "-")
+	if _, booked, counts := strings.Cut(current, "-"); counts && plannedBooked != "" && plannedBooked != booked {
 		detail = "stock was received or shipped after the plan was created, so the counts may be out of date. Count again, or enter the counts in an exported file, which records the book inventory at the time of the export"
 	}
 	return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: detail}
 }
 
-// given is a number as a text; "-": there is none.
-func given(n *int64) string {
+// formatOptional is a number as a text; "-": there is none.
+func formatOptional(n *int64) string {
 	if n == nil {
 		return "-"
 	}
@@ -55,14 +55,14 @@ func given(n *int64) string {
 // Summary adds the results up.
 func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 	s := &api.ImportSummary{
-		Reading: im.File.Reading, Changes: largestChanges(results), Reasons: []api.ImportReason{}, Ignored: []string{}, Sheets: append([]string{}, im.File.Sheets...), Similar: alike(results),
+		Reading: im.File.Reading, Changes: largestChanges(results), Reasons: []api.ImportReason{}, Ignored: []string{}, Sheets: append([]string{}, im.File.Sheets...), Similar: findSimilarSKUs(results),
 	}
 	for _, c := range s.Reading.Columns {
 		if c.Field == "" && c.Heading != "" {
 			s.Ignored = append(s.Ignored, c.Heading)
 		}
 	}
-	im.goods(s, results)
+	im.summarizeNewSKUs(s, results)
 	counts := map[api.ImportOutcome]*int{
 		api.ImportCreated: &s.Created, api.ImportChanged: &s.Changed, api.ImportSame: &s.Same, api.ImportSkipped: &s.Skipped, api.ImportRefused: &s.Refused,
 	}
@@ -73,28 +73,28 @@ func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 		if r.Problem == nil {
 			continue
 		}
-		reason := sameReason(r.Problem)
+		reason := reasonKey(r.Problem)
 		n, known := at[reason]
 		if !known {
 			n = len(lines)
 			at[reason], first = n, append(first, r.SKU)
-			s.Reasons, lines = append(s.Reasons, api.ImportReason{Outcome: r.Outcome, Code: r.Problem.Code, Detail: inWords(r.Problem)}), append(lines, nil)
+			s.Reasons, lines = append(s.Reasons, api.ImportReason{Outcome: r.Outcome, Code: r.Problem.Code, Detail: fullDetail(r.Problem)}), append(lines, nil)
 		}
 		s.Reasons[n].Count++
 		lines[n] = append(lines[n], im.File.Rows[i].Lines...)
 	}
 	for i := range s.Reasons {
 		r := &s.Reasons[i]
-		if r.Lines = ranges(lines[i]); r.Count > 1 { // the detail is that of the first
-			r.Detail = ofEach(r.Detail, first[i])
+		if r.Lines = formatLineRanges(lines[i]); r.Count > 1 { // the detail is that of the first
+			r.Detail = generalizeDetail(r.Detail, first[i])
 		}
 	}
 	slices.SortStableFunc(s.Reasons, func(a, b api.ImportReason) int { return cmp.Compare(b.Count, a.Count) })
 	return s
 }
 
-// mostChanges is how many changes a summary has: what is wrong in a file is most often far off.
-const mostChanges = 10
+// maxListedChanges is how many changes a summary has: what is wrong in a file is most often far off.
+const maxListedChanges = 10
 
 // largestChanges are those of SKUs that were there.
 func largestChanges(results []api.ImportResult) []api.ImportChange {
@@ -104,22 +104,22 @@ func largestChanges(results []api.ImportResult) []api.ImportChange {
 			all = append(all, api.ImportChange{SKU: r.SKU, Before: r.Before, After: r.After, Rules: r.Rules})
 		}
 	}
-	by := func(c api.ImportChange) int64 { return max(c.After-c.Before, c.Before-c.After) }
-	slices.SortStableFunc(all, func(a, b api.ImportChange) int { return cmp.Compare(by(b), by(a)) })
-	return all[:min(len(all), mostChanges)]
+	magnitude := func(c api.ImportChange) int64 { return max(c.After-c.Before, c.Before-c.After) }
+	slices.SortStableFunc(all, func(a, b api.ImportChange) int { return cmp.Compare(magnitude(b), magnitude(a)) })
+	return all[:min(len(all), maxListedChanges)]
 }
 
-// ofEach has a sentence about one SKU tell of several.
-func ofEach(detail, sku string) string {
+// generalizeDetail has a sentence about one SKU tell of several.
+func generalizeDetail(detail, sku string) string {
 	if rest, begins := strings.CutPrefix(detail, "SKU "+sku+" "); begins {
 		return "Each SKU " + rest
 	}
 	return strings.Replace(detail, " SKU "+sku+" ", " each SKU ", 1)
 }
 
-// goods tells of the new SKUs when they are on sale, and shows some. A file that was misread gives itself away by the largest
+// summarizeNewSKUs tells of the new SKUs when they are on sale, and shows some. A file that was misread gives itself away by the largest
 // numbers, or by a name that is unlike all others.
-func (im *Import) goods(s *api.ImportSummary, results []api.ImportResult) {
+func (im *Import) summarizeNewSKUs(s *api.ImportSummary, results []api.ImportResult) {
 	var all []int
 	forms, common := make([]string, len(results)), make(map[string]int)
 	for i := range results {
@@ -127,7 +127,7 @@ func (im *Import) goods(s *api.ImportSummary, results []api.ImportResult) {
 		if r.Outcome != api.ImportCreated {
 			continue
 		}
-		all, forms[i], s.Units = append(all, i), formOf(r.SKU), s.Units+r.After
+		all, forms[i], s.Units = append(all, i), namePattern(r.SKU), s.Units+r.After
 		switch common[forms[i]]++; {
 		case r.Paused:
 			s.Paused++
@@ -142,7 +142,7 @@ func (im *Import) goods(s *api.ImportSummary, results []api.ImportResult) {
 		why string
 		by  func(i int) int64
 	}{{"first", func(i int) int64 { return int64(i) }}, {"largest", func(i int) int64 { return -results[i].After }}, {"strangest", func(i int) int64 { return int64(common[forms[i]]) }}} {
-		for n := 0; len(all) > 0 && (n < someOfEach || len(all)+len(s.New) <= 3*someOfEach); n++ {
+		for n := 0; len(all) > 0 && (n < samplesPerKind || len(all)+len(s.New) <= 3*samplesPerKind); n++ {
 			i := slices.MinFunc(all, func(a, b int) int { return cmp.Compare(kind.by(a), kind.by(b)) })
 			if kind.why == "strangest" && 2*common[forms[i]] > len(all)+len(s.New) {
 				break
@@ -154,11 +154,11 @@ func (im *Import) goods(s *api.ImportSummary, results []api.ImportResult) {
 	}
 }
 
-// someOfEach is how many of the first, of the largest and of the strangest new SKUs are shown.
-const someOfEach = 3
+// samplesPerKind is how many of the first, of the largest and of the strangest new SKUs are shown.
+const samplesPerKind = 3
 
-// formOf is the same for names such as TEE-1 and SHIRT-27.
-func formOf(name string) string {
+// namePattern is the same for names such as TEE-1 and SHIRT-27.
+func namePattern(name string) string {
 	return string(slices.Compact([]rune(strings.Map(func(r rune) rune {
 		switch {
 		case r >= '0' && r <= '9':
@@ -172,14 +172,14 @@ func formOf(name string) string {
 	}, name))))
 }
 
-// alike finds SKUs that only look the same, and names some.
-func alike(results []api.ImportResult) []string {
-	const most = 50
+// findSimilarSKUs finds SKUs that only look the same, and names some.
+func findSimilarSKUs(results []api.ImportResult) []string {
+	const maxPairs = 50
 	pairs, seen := []string{}, make(map[string]string, len(results))
 	for i := range results {
 		sku := results[i].SKU
 		folded := strings.ToLower(norm.NFKC.String(sku))
-		if other := seen[folded]; other != "" && other != sku && len(pairs) < most {
+		if other := seen[folded]; other != "" && other != sku && len(pairs) < maxPairs {
 			pairs = append(pairs, other+" and "+sku)
 		}
 		seen[folded] = sku
@@ -187,8 +187,8 @@ func alike(results []api.ImportResult) []string {
 	return pairs
 }
 
-// inWords is the detail of a problem, with all that is wrong with a row.
-func inWords(p *api.Problem) string {
+// fullDetail is the detail of a problem, with all that is wrong with a row.
+func fullDetail(p *api.Problem) string {
 	text := p.Detail
 	if len(p.Errors) > 1 {
 		var all []string
@@ -200,33 +200,33 @@ func inWords(p *api.Problem) string {
 	return strings.Replace(text, "The body ", "The line ", 1)
 }
 
-// ownPart is what differs between rows that are wrong in the same way.
-var ownPart = regexp.MustCompile(`"[^"]*"|\d[\d.,]*`)
+// rowSpecificText is what differs between rows that are wrong in the same way.
+var rowSpecificText = regexp.MustCompile(`"[^"]*"|\d[\d.,]*`)
 
-// sameReason is the same text for rows that are wrong in the same way.
-func sameReason(p *api.Problem) string {
+// reasonKey is the same text for rows that are wrong in the same way.
+func reasonKey(p *api.Problem) string {
 	if p.Code != problems.Invalid {
 		return p.Code
 	}
 	var all strings.Builder
 	for _, e := range p.Errors {
-		all.WriteString(*e.Pointer + " " + ownPart.ReplaceAllString(e.Detail, "…") + "; ")
+		all.WriteString(*e.Pointer + " " + rowSpecificText.ReplaceAllString(e.Detail, "…") + "; ")
 	}
 	return all.String()
 }
 
-// mostRanges is how many ranges of lines a reason names.
-const mostRanges = 20
+// maxLineRanges is how many ranges of lines a reason names.
+const maxLineRanges = 20
 
-// ranges writes numbers as people do: 3, 7-12.
-func ranges(lines []int) string {
+// formatLineRanges writes numbers as people do: 3, 7-12.
+func formatLineRanges(lines []int) string {
 	slices.Sort(lines)
 	var parts []string
 	for i := 0; i < len(lines); {
 		first := i
 		for i++; i < len(lines) && lines[i] <= lines[i-1]+1; i++ {
 		}
-		if len(parts) == mostRanges {
+		if len(parts) == maxLineRanges {
 			return strings.Join(append(parts, "…"), ", ")
 		}
 		part := strconv.Itoa(lines[first])

@@ -18,8 +18,8 @@ import (
 	"stockade/router/api"
 )
 
-// loadDoc parses the OpenAPI document once.
-var loadDoc = sync.OnceValue(func() *openapitest.Document {
+// loadOpenAPI parses the OpenAPI document once.
+var loadOpenAPI = sync.OnceValue(func() *openapitest.Document {
 	text, err := os.ReadFile("../openapi.json")
 	if err != nil {
 		panic(err)
@@ -33,48 +33,48 @@ var loadDoc = sync.OnceValue(func() *openapitest.Document {
 
 // TestOpenAPIHasTheLimits compares what the fields of bodies may hold with the schemas.
 func TestOpenAPIHasTheLimits(t *testing.T) {
-	for _, body := range bodies {
+	for _, body := range requestBodyTypes {
 		kind := reflect.TypeOf(body)
-		checkLimits(t, objectOf(kind), "/components/schemas/"+kind.Name())
+		checkLimits(t, schemaOf(kind), "/components/schemas/"+kind.Name())
 	}
 }
 
-func checkLimits(t *testing.T, o *object, pointer string) {
+func checkLimits(t *testing.T, o *objectSchema, pointer string) {
 	t.Helper()
-	_, pointer = loadDoc().At(pointer) // which may be a reference
+	_, pointer = loadOpenAPI().At(pointer) // which may be a reference
 	for _, f := range o.fields {
-		v, at := loadDoc().At(pointer + "/properties/" + f.name)
+		v, at := loadOpenAPI().At(pointer + "/properties/" + f.name)
 		if v == nil && slices.Contains([]string{"any_of", "split", "at_least"}, f.name) { // only carts have them
 			continue
 		}
 		schema, _ := v.(map[string]any)
-		limited := schema["pattern"] != nil || schema["enum"] != nil || f.limit.max == 0 || f.name == "metadata" || f.name == "rules"
-		for _, of := range [][2]string{{"minimum", "maximum"}, {"minLength", "maxLength"}, {"minItems", "maxItems"}} {
-			if schema[of[1]] == nil {
+		limited := schema["pattern"] != nil || schema["enum"] != nil || f.constraint.max == 0 || f.name == "metadata" || f.name == "rules"
+		for _, bounds := range [][2]string{{"minimum", "maximum"}, {"minLength", "maxLength"}, {"minItems", "maxItems"}} {
+			if schema[bounds[1]] == nil {
 				continue
 			}
 			limited = true
-			if got := fmt.Sprint(cmp.Or(schema[of[0]], any(0)), " to ", schema[of[1]]); got != f.limit.span() {
-				t.Errorf("%s is %s, in the document %s", at, f.limit.span(), got)
+			if got := fmt.Sprint(cmp.Or(schema[bounds[0]], any(0)), " to ", schema[bounds[1]]); got != f.constraint.rangeText() {
+				t.Errorf("%s is %s, in the document %s", at, f.constraint.rangeText(), got)
 			}
 		}
 		if !limited {
 			t.Errorf("%s has no limit in the document", at)
 		}
-		if f.item != nil {
-			checkLimits(t, f.item, at+"/items")
+		if f.itemSchema != nil {
+			checkLimits(t, f.itemSchema, at+"/items")
 		}
 	}
 }
 
-// bodies are the types of the bodies that requests have.
-var bodies = []any{
+// requestBodyTypes are the types of the bodies that requests have.
+var requestBodyTypes = []any{
 	api.ReserveRequest{}, api.ReserveBatchRequest{}, api.ConfirmRequest{}, api.ExtendRequest{}, api.ExchangeRequest{}, api.ReturnRequest{}, api.ActionsRequest{}, api.PurchaseTokenRequest{},
 	api.PutSKURequest{}, api.PatchSKURequest{}, api.RestockRequest{}, api.AdjustRequest{}, api.PutTokenRequest{}, api.BulkRequest{}, api.UndoRequest{},
 }
 
-// TestWholeFloats: programs that have only floats write 5 as 5.0.
-func TestWholeFloats(t *testing.T) {
+// TestWholeNumbersWrittenAsFloats: programs that have only floats write 5 as 5.0.
+func TestWholeNumbersWrittenAsFloats(t *testing.T) {
 	for text, want := range map[string]int64{"5.0": 5, "-5.000": -5, "1.2e3": 1200, "0.0": 0, "5.5": -1, "1e30": -1} {
 		var d Document
 		var got api.AdjustRequest
@@ -91,12 +91,12 @@ func TestWholeFloats(t *testing.T) {
 // more, and becomes a map: that took 38 for each. An item of a batch that is no object is two
 // bytes, and becomes one with an error: that took 290 for each.
 const (
-	bodyPerByte, bodyAlways = 64, 64 << 10
-	batchPerByte            = 512
+	bodyAllocPerByte, bodyAllocBase = 64, 64 << 10
+	batchAllocPerByte               = 512
 )
 
-// many repeats an item of a document, for what takes more memory than it is long.
-func many(item string) string { return strings.Repeat(item+",", 2000) + item }
+// repeatItem repeats an item of a document, for what takes more memory than it is long.
+func repeatItem(item string) string { return strings.Repeat(item+",", 2000) + item }
 
 // FuzzBodies: whatever a body has, reading it neither panics nor takes much memory. What is
 // accepted means the same to encoding/json, and the OpenAPI document allows it.
@@ -105,22 +105,22 @@ func FuzzBodies(f *testing.F) {
 		`{"sku":"demo","quantity":1}`, `{}`, ``, `{"lines":[{"sku":"a","quantity":1},{"sku":"a","quantity":2}],"ttl_seconds":5,"buyer_id":"b","reference":"r","wait_ms":1500}`,
 		`{"sku":"\u0061","quantity":1}`, `[`, `{"sku":"a","sku":"b"}`, `{"quantity":1e9}`, `{"lines":[{}]}`, "{\"sku\":\"\xff\"}",
 		`{"sku":"a","quantity":1,"buyer_id":"\ud83d\ude00"}`,
-		`{"lines":[` + many(`{}`) + `]}`, `{"lines":[` + many(`{"sku":"a","quantity":1}`) + `]}`, `{` + many(`"a":0`) + `}`, `{"sku":"` + many(`\u0061`) + `"}`,
+		`{"lines":[` + repeatItem(`{}`) + `]}`, `{"lines":[` + repeatItem(`{"sku":"a","quantity":1}`) + `]}`, `{` + repeatItem(`"a":0`) + `}`, `{"sku":"` + repeatItem(`\u0061`) + `"}`,
 
 		`{"reservations":[` + `{"sku":"demo","quantity":1}` + `,{"idempotency_key":"k","lines":[]},3]}`, `{"reservations":[` + `{"sku":"demo","quantity":1}` + `,{"idempotency_key":"k","sku":"a","quantity":1}]}`,
 		`{"actions":[{"op":"confirm","id":"r-0020000000000000","lines":[{"sku":"a","quantity":1}]},{"op":"extend","id":"x","ttl_seconds":1}]}`,
-		`{"actions":[{"op":"return"}`, `{"reservations":[` + many(`{}`) + `]}`, `{"actions":[` + many(`{}`) + `]}`, `{"actions":[` + many(`0`) + `]}`,
-		`{"reservations":[` + many(`{"lines":[`+many(`0`)[:34]+`]}`) + `]}`, `{"actions":[` + many(`{"op":"confirm","id":"x","lines":[{}]}`) + `]}`,
+		`{"actions":[{"op":"return"}`, `{"reservations":[` + repeatItem(`{}`) + `]}`, `{"actions":[` + repeatItem(`{}`) + `]}`, `{"actions":[` + repeatItem(`0`) + `]}`,
+		`{"reservations":[` + repeatItem(`{"lines":[`+repeatItem(`0`)[:34]+`]}`) + `]}`, `{"actions":[` + repeatItem(`{"op":"confirm","id":"x","lines":[{}]}`) + `]}`,
 
 		`{"on_hand":5,"safety_stock":5,"default_ttl_seconds":1,"max_ttl_seconds":2,"late_confirm":"retake","sale_starts_at":"2026-01-01T00:00:00Z","watch":true,"metadata":{"a":[1.50,{"b":null}]}}`,
 		`{"delta":-5,"reason":"x"}`, `{"quantity":5,"reference":"x"}`, `{"sale_starts_at":"9999-12-31T23:59:59.999-23:59","metadata":{"\u0061":"\/"}}`,
 		`{"metadata":{"a":{"b":null,"c":{}},"d":` + strings.Repeat(`{"d":`, 20) + `1.50` + strings.Repeat("}", 20) + `},"sale_starts_at":null}`,
-		`{"metadata":{"a":[` + many(`{}`) + `]}}`,
+		`{"metadata":{"a":[` + repeatItem(`{}`) + `]}}`,
 	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		for _, kind := range bodies {
+		for _, kind := range requestBodyTypes {
 			checkRead(t, reflect.TypeOf(kind), body)
 		}
 	})
@@ -129,11 +129,11 @@ func FuzzBodies(f *testing.F) {
 func checkRead(t *testing.T, kind reflect.Type, body []byte) {
 	t.Helper()
 	d, got, other := Document{Patch: kind.Name() == "PatchSKURequest"}, reflect.New(kind), reflect.New(kind)
-	perByte := uint64(bodyPerByte)
+	perByte := uint64(bodyAllocPerByte)
 	if f := kind.Field(0).Name; f == "Reservations" || f == "Actions" {
-		perByte = batchPerByte
+		perByte = batchAllocPerByte
 	}
-	fuzzing.InProportion(t, body, perByte, bodyAlways, func() { d.Read(body, got.Interface()) })
+	fuzzing.InProportion(t, body, perByte, bodyAllocBase, func() { d.Read(body, got.Interface()) })
 	if len(d.Errors) > maxFieldErrors {
 		t.Fatalf("%s: %d errors", kind, len(d.Errors))
 	}
@@ -143,7 +143,7 @@ func checkRead(t *testing.T, kind reflect.Type, body []byte) {
 	strict := stdjson.NewDecoder(bytes.NewReader(body))
 	strict.DisallowUnknownFields()
 	err := strict.Decode(other.Interface())
-	if wrong, ok := errors.AsType[*stdjson.UnmarshalTypeError](err); ok && strings.HasPrefix(wrong.Value, "number ") {
+	if typeErr, ok := errors.AsType[*stdjson.UnmarshalTypeError](err); ok && strings.HasPrefix(typeErr.Value, "number ") {
 		return // such as 5.0
 	} else if err != nil {
 		t.Fatalf("encoding/json does not take %q: %v", body, err)
@@ -161,7 +161,7 @@ func checkRead(t *testing.T, kind reflect.Type, body []byte) {
 	if kind.Name() == "ActionsRequest" {
 		return // an id that can't be read is answered 404
 	}
-	if err := loadDoc().CheckSchema("/components/schemas/"+kind.Name(), body); err != nil {
+	if err := loadOpenAPI().CheckSchema("/components/schemas/"+kind.Name(), body); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"stockade/allocator"
 )
 
-// skuRule says what a SKU is made of, plainRule what it is made of until a cluster of the first release is upgraded.
+// skuRule says what a SKU is made of, format3SKURule what it is made of until a cluster of the first release is upgraded.
 var (
-	skuRule   = "must be text of 1 to " + strconv.Itoa(allocator.MaxSKULen) + " bytes, with no control or invisible characters and no leading or trailing spaces"
-	plainRule = "must be 1 to 64 characters from A-Z, a-z, 0-9, dot, underscore, colon, and hyphen until you run stockade cluster upgrade"
+	skuRule        = "must be text of 1 to " + strconv.Itoa(allocator.MaxSKULen) + " bytes, with no control or invisible characters and no leading or trailing spaces"
+	format3SKURule = "must be 1 to 64 characters from A-Z, a-z, 0-9, dot, underscore, colon, and hyphen until you run stockade cluster upgrade"
 )
 
 // isSKU reports whether a name can be that of a SKU. What nobody sees would make two SKUs of one name.

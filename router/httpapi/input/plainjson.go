@@ -17,19 +17,19 @@ func isPlainJSON(body []byte) bool {
 		return false
 	}
 	s.peek()
-	return s.at == len(body)
+	return s.offset == len(body)
 }
 
 // plainScanner reads plain JSON. Its methods return false if the text is anything else.
 type plainScanner struct {
-	text []byte
-	at   int
+	text   []byte
+	offset int
 }
 
 // peek skips white space and returns the next byte, or 0 at the end.
 func (s *plainScanner) peek() byte {
-	for ; s.at < len(s.text); s.at++ {
-		if c := s.text[s.at]; c != ' ' && c != '\n' && c != '\r' && c != '\t' {
+	for ; s.offset < len(s.text); s.offset++ {
+		if c := s.text[s.offset]; c != ' ' && c != '\n' && c != '\r' && c != '\t' {
 			return c
 		}
 	}
@@ -41,7 +41,7 @@ func (s *plainScanner) accept(delimiter byte) bool {
 	if s.peek() != delimiter {
 		return false
 	}
-	s.at++
+	s.offset++
 	return true
 }
 
@@ -64,7 +64,7 @@ func (s *plainScanner) value(depth int) bool {
 }
 
 func (s *plainScanner) object(depth int) bool {
-	s.at++
+	s.offset++
 	if s.accept('}') {
 		return true
 	}
@@ -88,7 +88,7 @@ func (s *plainScanner) object(depth int) bool {
 }
 
 func (s *plainScanner) array(depth int) bool {
-	s.at++
+	s.offset++
 	if s.accept(']') {
 		return true
 	}
@@ -105,10 +105,10 @@ func (s *plainScanner) quoted() ([]byte, bool) {
 	if !s.accept('"') {
 		return nil, false
 	}
-	rest := s.text[s.at:]
+	rest := s.text[s.offset:]
 	for i, c := range rest {
 		if c == '"' {
-			s.at += i + 1
+			s.offset += i + 1
 			return rest[:i], true
 		}
 		if c < ' ' || c > '~' || c == '\\' {
@@ -119,19 +119,19 @@ func (s *plainScanner) quoted() ([]byte, bool) {
 }
 
 func (s *plainScanner) literal(word string) bool {
-	if !bytes.HasPrefix(s.text[s.at:], []byte(word)) {
+	if !bytes.HasPrefix(s.text[s.offset:], []byte(word)) {
 		return false
 	}
-	s.at += len(word)
+	s.offset += len(word)
 	return true
 }
 
 // wholeNumber reads digits without a leading zero. The caller rejects a fraction or an exponent after them.
 func (s *plainScanner) wholeNumber() bool {
-	start := s.at
-	for s.at < len(s.text) && s.text[s.at] >= '0' && s.text[s.at] <= '9' {
-		s.at++
+	start := s.offset
+	for s.offset < len(s.text) && s.text[s.offset] >= '0' && s.text[s.offset] <= '9' {
+		s.offset++
 	}
-	digits := s.at - start
+	digits := s.offset - start
 	return digits == 1 || digits > 1 && s.text[start] != '0'
 }

@@ -7,11 +7,11 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-var traits = map[string]shardrpc.Trait{"paused": shardrpc.Paused, "sold_out": shardrpc.SoldOut, "opens": shardrpc.Opens, "ends": shardrpc.Ends, "limited": shardrpc.Limited}
+var flagsByFilterName = map[string]shardrpc.Trait{"paused": shardrpc.Paused, "sold_out": shardrpc.SoldOut, "opens": shardrpc.Opens, "ends": shardrpc.Ends, "limited": shardrpc.Limited}
 
 func isFilter(text string) bool {
 	for word := range strings.SplitSeq(text, ",") {
-		if text != "" && traits[strings.TrimPrefix(word, "not_")] == 0 {
+		if text != "" && flagsByFilterName[strings.TrimPrefix(word, "not_")] == 0 {
 			return false
 		}
 	}
@@ -25,10 +25,10 @@ func Selection(prefix, search, filter string) router.Selection {
 		s.Words = words
 	}
 	for word := range strings.SplitSeq(filter, ",") {
-		if trait, not := strings.CutPrefix(word, "not_"); not {
-			s.Without |= traits[trait]
+		if trait, negated := strings.CutPrefix(word, "not_"); negated {
+			s.Without |= flagsByFilterName[trait]
 		} else {
-			s.With |= traits[trait]
+			s.With |= flagsByFilterName[trait]
 		}
 	}
 	return s

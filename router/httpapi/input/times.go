@@ -19,8 +19,8 @@ func MovementTime(parsed api.Time, text string) api.Time {
 // isMovementTime reports whether a field contains the time of an inventory count or stock movement.
 func isMovementTime(field string) bool { return field == "counted_at" || field == "happened_at" }
 
-// movementTime applies MovementTime to a field, and remembers the time as it was written.
-func (d *Document) movementTime(parsed api.Time, text string) api.Time {
+// adjustMovementTime applies MovementTime to a field, and remembers the time as it was written.
+func (d *Document) adjustMovementTime(parsed api.Time, text string) api.Time {
 	at := MovementTime(parsed, text)
 	if at == parsed {
 		return at
@@ -28,7 +28,7 @@ func (d *Document) movementTime(parsed api.Time, text string) api.Time {
 	if d.writtenTimes == nil {
 		d.writtenTimes = make(map[int]api.Time)
 	}
-	d.writtenTimes[d.item] = parsed
+	d.writtenTimes[d.itemIndex] = parsed
 	return at
 }
 

@@ -58,55 +58,55 @@ type Origin struct {
 // program, which the caller logs.
 func Describe(err error, o Origin) *api.Problem {
 	if r, ok := errors.AsType[*router.Refusal](err); ok { // nearly all requests of a sale end like this
-		return refused(r, o)
+		return rejectionProblem(r, o)
 	}
-	return describeOther(err, o)
+	return describeNonRejection(err, o)
 }
 
-// describeOther is Describe for what is no refusal.
-func describeOther(err error, o Origin) *api.Problem {
+// describeNonRejection is Describe for what is no refusal.
+func describeNonRejection(err error, o Origin) *api.Problem {
 	var (
-		own    *Error
-		wrong  *router.Invalid
-		gone   *router.Unavailable
-		open   *router.UnknownOutcome
-		id     router.UnknownID
-		change *clusterconfig.RefusedError
-		sold   router.ShippingUnknown
-		part   *router.ComponentOf
-		file   *Unread
+		coded          *Error
+		invalidErr     *router.Invalid
+		unavailableErr *router.Unavailable
+		unknownErr     *router.UnknownOutcome
+		id             router.UnknownID
+		changeErr      *clusterconfig.RefusedError
+		shippingErr    router.ShippingUnknown
+		componentErr   *router.ComponentOf
+		fileErr        *Unread
 	)
 	switch {
-	case errors.As(err, &file):
-		p := describeOther(file.Cause, o)
-		p.Reading = file.Reading
+	case errors.As(err, &fileErr):
+		p := describeNonRejection(fileErr.Cause, o)
+		p.Reading = fileErr.Reading
 		return p
-	case errors.As(err, &wrong):
-		return invalid(wrong.Errors, o.Pointer)
-	case errors.As(err, &gone):
-		return unavailable(gone)
-	case errors.As(err, &open):
-		return unknown(open, o)
+	case errors.As(err, &invalidErr):
+		return invalidRequestProblem(invalidErr.Errors, o.Pointer)
+	case errors.As(err, &unavailableErr):
+		return unavailableProblem(unavailableErr)
+	case errors.As(err, &unknownErr):
+		return unknownOutcomeProblem(unknownErr, o)
 	case errors.As(err, &id):
-		return unknownID(id, o.Pointer)
-	case errors.As(err, &sold):
-		own = &Error{Code: ShippingUnknown, Detail: "cannot apply the count: " + sold.Error() + ". Call POST /v1/skus/" + api.SKUSegment(string(sold)) +
+		return unknownIDProblem(id, o.Pointer)
+	case errors.As(err, &shippingErr):
+		coded = &Error{Code: ShippingUnknown, Detail: "cannot apply the count: " + shippingErr.Error() + ". Call POST /v1/skus/" + api.SKUSegment(string(shippingErr)) +
 			"/ship with sold_before (if nothing has shipped, use a time before the first sale). Then retry the count. If the count uses the booked field, read that value again first"}
-	case errors.As(err, &part):
-		own = &Error{Code: SKUIsComponent, Detail: part.Error() + ". Delete SKU " + string(part.Whole) + " first, or remove this SKU from its components"}
-	case errors.As(err, &change) && change.Unknown:
-		own = &Error{Code: NoMember, Detail: change.Reason}
-	case errors.As(err, &change):
-		own = &Error{Code: ChangeRefused, Detail: change.Reason}
+	case errors.As(err, &componentErr):
+		coded = &Error{Code: SKUIsComponent, Detail: componentErr.Error() + ". Delete SKU " + string(componentErr.Whole) + " first, or remove this SKU from its components"}
+	case errors.As(err, &changeErr) && changeErr.Unknown:
+		coded = &Error{Code: NoMember, Detail: changeErr.Reason}
+	case errors.As(err, &changeErr):
+		coded = &Error{Code: ChangeRefused, Detail: changeErr.Reason}
 	case errors.Is(err, events.ErrGone):
-		own = &Error{Code: EventsCompacted, Detail: "the events after this cursor are no longer retained. Restart the stream with after=" + router.FromPresent + " to get a snapshot of the current state, followed by new events"}
-	case errors.As(err, &own):
+		coded = &Error{Code: EventsCompacted, Detail: "the events after this cursor are no longer retained. Restart the stream with after=" + router.FromPresent + " to get a snapshot of the current state, followed by new events"}
+	case errors.As(err, &coded):
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return unknown(nil, o)
+		return unknownOutcomeProblem(nil, o)
 	default:
 		return Bug()
 	}
-	return New(own.Code, strings.ToUpper(own.Detail[:1])+own.Detail[1:]+".")
+	return New(coded.Code, strings.ToUpper(coded.Detail[:1])+coded.Detail[1:]+".")
 }
 
 // New makes the problem of a code.
@@ -128,12 +128,12 @@ func Bug() *api.Problem {
 		"The request hit a bug in Stockade and may or may not have been applied. The server log has an entry with this Request-Id.")
 }
 
-// invalid is the answer to a request that is not what the endpoint takes. What is wrong with an item of a batch
+// invalidRequestProblem is the answer to a request that is not what the endpoint takes. What is wrong with an item of a batch
 // is at a pointer of the body.
-func invalid(errs []api.FieldError, item string) *api.Problem {
+func invalidRequestProblem(errs []api.FieldError, itemPointer string) *api.Problem {
 	for i := range errs {
-		if p := errs[i].Pointer; p != nil && item != "" {
-			errs[i] = api.FieldAt(item+*p, errs[i].Detail)
+		if p := errs[i].Pointer; p != nil && itemPointer != "" {
+			errs[i] = api.FieldAt(itemPointer+*p, errs[i].Detail)
 		}
 	}
 	detail := "The request has " + strconv.Itoa(len(errs)) + " errors. Fix the fields listed in errors and retry."
@@ -145,22 +145,22 @@ func invalid(errs []api.FieldError, item string) *api.Problem {
 	return p
 }
 
-// unknownID is the answer to an id that is none of this cluster. errors says so to programs: an id that was forgotten has none.
-func unknownID(id router.UnknownID, item string) *api.Problem {
-	const wrong = "is mistyped or belongs to another cluster"
-	p := New(allocator.CodeReservationNotFound.String(), "N"+id.Error()[1:]+". The ID "+wrong+".")
-	p.Errors = []api.FieldError{{Parameter: "id", Detail: wrong}}
-	if item != "" {
-		p.Errors[0] = api.FieldAt(item+"/id", wrong)
+// unknownIDProblem is the answer to an id that is none of this cluster. errors says so to programs: an id that was forgotten has none.
+func unknownIDProblem(id router.UnknownID, itemPointer string) *api.Problem {
+	const reason = "is mistyped or belongs to another cluster"
+	p := New(allocator.CodeReservationNotFound.String(), "N"+id.Error()[1:]+". The ID "+reason+".")
+	p.Errors = []api.FieldError{{Parameter: "id", Detail: reason}}
+	if itemPointer != "" {
+		p.Errors[0] = api.FieldAt(itemPointer+"/id", reason)
 	}
 	return p
 }
 
 // Sentence says what is wrong with a part of a request.
-func Sentence(e api.FieldError) string { return place(e) + " " + e.Detail + "." }
+func Sentence(e api.FieldError) string { return errorLocation(e) + " " + e.Detail + "." }
 
-// place names the part of a request that is wrong, at the start of a sentence.
-func place(e api.FieldError) string {
+// errorLocation names the part of a request that is wrong, at the start of a sentence.
+func errorLocation(e api.FieldError) string {
 	switch {
 	case e.Header != "":
 		return "The header " + e.Header
@@ -175,23 +175,23 @@ func place(e api.FieldError) string {
 	}
 }
 
-// refused is the answer to a refusal.
-func refused(r *router.Refusal, o Origin) *api.Problem {
+// rejectionProblem is the answer to a refusal.
+func rejectionProblem(r *router.Refusal, o Origin) *api.Problem {
 	if int(r.Code) >= len(byOutcome) || byOutcome[r.Code] == nil { // an internal code left the cluster
 		return Bug()
 	}
 	row := byOutcome[r.Code]
 	p := New(row.Code, "")
-	if p.Detail = fill(row.on[o.Op], r, o.IDs, p); p.Detail == "" {
-		p.Detail = cmp.Or(fill(row.detail, r, o.IDs, p), row.fallback, row.What) + " " + row.adviceFor(o.Op)
+	if p.Detail = expandTemplate(row.detailByOp[o.Op], r, o.IDs, p); p.Detail == "" {
+		p.Detail = cmp.Or(expandTemplate(row.detail, r, o.IDs, p), row.fallbackDetail, row.What) + " " + row.adviceFor(o.Op)
 	}
 	if r.Code == allocator.CodePreconditionFailed && o.CreateOnly {
-		p.Detail = cmp.Or(fill(alreadyExists, r, o.IDs, p), p.Detail)
+		p.Detail = cmp.Or(expandTemplate(skuExistsDetail, r, o.IDs, p), p.Detail)
 	}
 	if r.Code == allocator.CodeReservationExpired && o.Op == "return" {
 		p.Status = http.StatusConflict
 	}
-	if field := row.field; field != "" {
+	if field := row.fieldPointer; field != "" {
 		if r.Code == allocator.CodeLinesExceedReservation && o.Op == "exchange" {
 			field = "/instead_of"
 		}
@@ -206,12 +206,12 @@ func refused(r *router.Refusal, o Origin) *api.Problem {
 	if r.Split && r.Code == allocator.CodeInsufficientStock {
 		p.Detail = "The SKUs " + strings.Join(r.AnyOf, ", ") + " do not have enough stock between them. " + row.adviceFor(o.Op)
 	}
-	tellAll(r, o, p)
+	addRejectionLists(r, o, p)
 	return p
 }
 
-// tellAll adds the lists that a refusal has.
-func tellAll(r *router.Refusal, o Origin, p *api.Problem) {
+// addRejectionLists adds the lists that a refusal has.
+func addRejectionLists(r *router.Refusal, o Origin, p *api.Problem) {
 	for _, field := range r.Differs {
 		p.Errors = append(p.Errors, api.FieldAt(o.Pointer+field, "differs from the original request with this key"))
 	}
@@ -220,41 +220,41 @@ func tellAll(r *router.Refusal, o Origin, p *api.Problem) {
 	}
 }
 
-// fill replaces the names in braces by what a refusal knows, which it puts into p too. It gives ""
+// expandTemplate replaces the names in braces by what a refusal knows, which it puts into p too. It gives ""
 // when something is not known.
-func fill(text string, r *router.Refusal, ids allocator.IDMark, p *api.Problem) string {
-	if text == "" {
+func expandTemplate(template string, r *router.Refusal, ids allocator.IDMark, p *api.Problem) string {
+	if template == "" {
 		return ""
 	}
-	filled := make([]byte, 0, len(text)+32)
+	filled := make([]byte, 0, len(template)+32)
 	for {
-		before, rest, more := strings.Cut(text, "{")
+		before, rest, more := strings.Cut(template, "{")
 		filled = append(filled, before...)
 		if !more {
 			return string(filled)
 		}
 		name, after, _ := strings.Cut(rest, "}")
-		fact := fact(name, r, ids, p)
-		if fact == "" {
+		value := placeholderValue(name, r, ids, p)
+		if value == "" {
 			return ""
 		}
-		filled, text = append(filled, fact...), after
+		filled, template = append(filled, value...), after
 	}
 }
 
-// fact gives one thing that a refusal knows, and puts it into p; "" when it is not known.
-func fact(name string, r *router.Refusal, ids allocator.IDMark, p *api.Problem) string {
+// placeholderValue gives one thing that a refusal knows, and puts it into p; "" when it is not known.
+func placeholderValue(name string, r *router.Refusal, ids allocator.IDMark, p *api.Problem) string {
 	if r.SKU != "" { // without it there are no quantities either
 		switch name {
 		case "sku":
 			p.SKU = string(r.SKU)
 			return p.SKU
 		case "requested":
-			return quantity(&p.Requested, r.Requested, r.Code)
+			return setQuantityField(&p.Requested, r.Requested, r.Code)
 		case "available":
-			return quantity(&p.Available, r.Available, r.Code)
+			return setQuantityField(&p.Available, r.Available, r.Code)
 		case "limit":
-			return quantity(&p.Limit, r.Limit, r.Code)
+			return setQuantityField(&p.Limit, r.Limit, r.Code)
 		}
 	}
 	if r.Reservation.ID != (allocator.ReservationID{}) {
@@ -276,8 +276,8 @@ func fact(name string, r *router.Refusal, ids allocator.IDMark, p *api.Problem) 
 	return ""
 }
 
-// quantity puts a quantity of a refusal into a problem.
-func quantity(to **int64, q allocator.Quantity, code allocator.Code) string {
+// setQuantityField puts a quantity of a refusal into a problem.
+func setQuantityField(to **int64, q allocator.Quantity, code allocator.Code) string {
 	n := int64(q)
 	if code == allocator.CodeTTLLimitExceeded {
 		n /= 1000 // the shard counts milliseconds, the API seconds
@@ -286,9 +286,9 @@ func quantity(to **int64, q allocator.Quantity, code allocator.Code) string {
 	return strconv.FormatInt(n, 10)
 }
 
-// unavailable is the answer to a request that was not done because a shard, or
+// unavailableProblem is the answer to a request that was not done because a shard, or
 // a place in a queue, could not be had.
-func unavailable(u *router.Unavailable) *api.Problem {
+func unavailableProblem(u *router.Unavailable) *api.Problem {
 	shard := int(u.Shard)
 	where := "Shard " + strconv.Itoa(shard)
 	code, detail := ShardUnavailable, where+" is unavailable"+Since(u.Since)+": "+u.Reason.Phrase()
@@ -310,12 +310,12 @@ func unavailable(u *router.Unavailable) *api.Problem {
 	case u.Reason == shardrpc.ReasonStockUnreachable:
 		code, detail = StockUnreachable, where+" may have the remaining units, but is unreachable"+Since(u.Since)
 	}
-	next := "Retry later"
+	advice := "Retry later"
 	if len(u.Silent) > 0 {
 		detail += ". Unreachable nodes: " + strings.Join(u.Silent, ", ")
-		next = "Start these nodes, and then retry. If they are permanently lost, see stockade cluster recover --help"
+		advice = "Start these nodes, and then retry. If they are permanently lost, see stockade cluster recover --help"
 	}
-	p := New(code, detail+". Nothing was changed. "+next+".")
+	p := New(code, detail+". Nothing was changed. "+advice+".")
 	if !u.Local {
 		p.Shard, p.Since = &shard, api.TimeOf(u.Since)
 	}
@@ -330,17 +330,17 @@ func Since(t time.Time) string {
 	return " (since " + api.TimeOf(t).String() + ")"
 }
 
-// unknown is the answer when nobody knows what became of the request.
-func unknown(u *router.UnknownOutcome, o Origin) *api.Problem {
-	next := RetryAdvice + ", until you get a different response."
+// unknownOutcomeProblem is the answer when nobody knows what became of the request.
+func unknownOutcomeProblem(u *router.UnknownOutcome, o Origin) *api.Problem {
+	advice := RetryAdvice + ", until you get a different response."
 	if !o.Keyed {
-		next = "The request had no Idempotency-Key, so a retry may apply it twice."
+		advice = "The request had no Idempotency-Key, so a retry may apply it twice."
 	}
 	if u == nil {
-		return New(UnknownOutcome, "The request timed out and may or may not have been applied. "+next)
+		return New(UnknownOutcome, "The request timed out and may or may not have been applied. "+advice)
 	}
 	shard := int(u.Shard)
-	p := New(UnknownOutcome, "The request was sent to shard "+strconv.Itoa(shard)+", but no result arrived, so it may or may not have been applied. "+next)
+	p := New(UnknownOutcome, "The request was sent to shard "+strconv.Itoa(shard)+", but no result arrived, so it may or may not have been applied. "+advice)
 	p.Shard = &shard
 	return p
 }

@@ -55,20 +55,20 @@ func errorReference() string {
 	page.WriteString("\n## All codes\n")
 	for _, e := range all {
 		fmt.Fprintf(&page, "\n### `%s`\n", e.Code)
-		page.WriteString(paragraph(fmt.Sprintf("**%d %s.** %s", e.Status, e.Title, e.What)))
+		page.WriteString(formatParagraph(fmt.Sprintf("**%d %s.** %s", e.Status, e.Title, e.What)))
 		if e.Done != nothingChanged {
-			page.WriteString(paragraph("**Was anything changed?** " + e.Done))
+			page.WriteString(formatParagraph("**Was anything changed?** " + e.Done))
 		}
-		if e.Retry != defaultRetry(e.Status) {
-			page.WriteString(paragraph("**Should you retry?** " + e.Retry))
+		if e.Retry != defaultRetryAdvice(e.Status) {
+			page.WriteString(formatParagraph("**Should you retry?** " + e.Retry))
 		}
-		page.WriteString(paragraph("**What to do:** " + e.Do))
+		page.WriteString(formatParagraph("**What to do:** " + e.Do))
 	}
 	return page.String()
 }
 
-// literal matches the parts of a plain-text explanation that Markdown should show as code.
-var literal = regexp.MustCompile(strings.Join([]string{
+// codeSpanPattern matches the parts of a plain-text explanation that Markdown should show as code.
+var codeSpanPattern = regexp.MustCompile(strings.Join([]string{
 	`(GET |POST )?/[\w/.?=]*\w`,                  // paths
 	`stockade ((cluster|token|backup) )?[a-z-]+`, // commands
 	`--[a-z-]+`,                                   // flags
@@ -78,12 +78,12 @@ var literal = regexp.MustCompile(strings.Join([]string{
 	`If-(None-)?Match|X-Timeout-Ms|Request-Id|\bETag\b`,
 }, "|"))
 
-// fieldName matches a field whose name is an ordinary word.
-var fieldName = regexp.MustCompile(`\b(errors|detail|shard|since|from|booked|backordered|limit|available|expect|plan) (field|parameter)\b`)
+// fieldNamePattern matches a field whose name is an ordinary word.
+var fieldNamePattern = regexp.MustCompile(`\b(errors|detail|shard|since|from|booked|backordered|limit|available|expect|plan) (field|parameter)\b`)
 
-// paragraph formats an explanation as a wrapped Markdown paragraph, preceded by an empty line.
-func paragraph(text string) string {
-	text = fieldName.ReplaceAllString(literal.ReplaceAllString(text, "`$0`"), "`$1` $2")
+// formatParagraph formats an explanation as a wrapped Markdown paragraph, preceded by an empty line.
+func formatParagraph(text string) string {
+	text = fieldNamePattern.ReplaceAllString(codeSpanPattern.ReplaceAllString(text, "`$0`"), "`$1` $2")
 	var lines []string
 	for word := range strings.FieldsSeq(strings.ReplaceAll(text, " *", " `*`")) {
 		if last := len(lines) - 1; last >= 0 && len(lines[last])+1+len(word) <= docsWidth {

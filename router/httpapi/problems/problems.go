@@ -43,68 +43,68 @@ const (
 	BackupIncomplete = "backup-incomplete"
 )
 
-// problem is one row of the table: how the API answers a code, and how it
+// definition is one row of the table: how the API answers a code, and how it
 // explains it. What is not said of Done, Retry and Retryable follows from the status. The table is the only place that knows; the pages under
 // /problems/, the command line's explanations and the metrics read it.
-type problem struct {
+type definition struct {
 	api.Explanation
 	outcome allocator.Code // of a command
 
 	// detail begins the JSON field detail, and Do ends it. Values replace the names in braces, and are also
 	// fields of the answer: see fact. If detail is empty, or a value is unknown, What is sent instead. on has
 	// all of the field for single operations.
-	detail string
-	on     map[string]string
-	field  string // the field of the body that is wrong, if the code says so
+	detail       string
+	detailByOp   map[string]string
+	fieldPointer string // the field of the body that is wrong, if the code says so
 
 	// What and Do cover every operation that can return the code. Where that would be irrelevant or misleading in one
 	// response, fallback replaces What, and advice replaces Do. advice is keyed by operation, with anyOp as the default.
-	fallback string
-	advice   map[string]string
+	fallbackDetail string
+	advice         map[string]string
 }
 
 // anyOp is the key of the advice for operations that have no entry of their own.
 const anyOp = "*"
 
 // adviceFor returns the sentences that end the detail of a response to op.
-func (p *problem) adviceFor(op string) string { return cmp.Or(p.advice[op], p.advice[anyOp], p.Do) }
+func (p *definition) adviceFor(op string) string { return cmp.Or(p.advice[op], p.advice[anyOp], p.Do) }
 
-// table has them all, refusals first, in their order of precedence.
-var table = slices.Concat(refusals, failures)
+// definitions has them all, refusals first, in their order of precedence.
+var definitions = slices.Concat(rejections, otherProblems)
 
 // byCode finds a row by its code, byOutcome by the outcome of a command; the latter has nil for
 // what never leaves the cluster.
 var (
-	byCode    = make(map[string]*problem, len(table))
-	byOutcome = make([]*problem, len(allocator.Codes()))
+	byCode    = make(map[string]*definition, len(definitions))
+	byOutcome = make([]*definition, len(allocator.Codes()))
 )
 
 func init() {
-	for i := range table {
-		p := &table[i]
+	for i := range definitions {
+		p := &definitions[i]
 		if p.outcome != allocator.CodeOK {
 			p.Code = p.outcome.String()
 			byOutcome[p.outcome] = p
 		}
 		byCode[p.Code] = p
 		p.Done = cmp.Or(p.Done, nothingChanged)
-		p.Retry = cmp.Or(p.Retry, defaultRetry(p.Status))
-		p.Retryable = transient(p.Status) && p.Code != NotLive
+		p.Retry = cmp.Or(p.Retry, defaultRetryAdvice(p.Status))
+		p.Retryable = isTransientStatus(p.Status) && p.Code != NotLive
 	}
 }
 
 // nothingChanged is the default for Done.
 const nothingChanged = "Nothing was changed."
 
-// transient reports whether an HTTP status means that the same request may succeed later.
-func transient(status int) bool {
+// isTransientStatus reports whether an HTTP status means that the same request may succeed later.
+func isTransientStatus(status int) bool {
 	return status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout
 }
 
-// defaultRetry returns the retry advice for codes that have none of their own.
-func defaultRetry(status int) string {
+// defaultRetryAdvice returns the retry advice for codes that have none of their own.
+func defaultRetryAdvice(status int) string {
 	switch {
-	case transient(status):
+	case isTransientStatus(status):
 		return "Yes. Wait for the time in the Retry-After header, and then send the same request with the same Idempotency-Key."
 	case status == http.StatusConflict, status == http.StatusGone:
 		return "Not automatically. Your application must decide what to do next."
@@ -112,8 +112,8 @@ func defaultRetry(status int) string {
 	return "No. The same request would be rejected again."
 }
 
-// failures are the problems of requests that came to no outcome.
-var failures = []problem{
+// otherProblems are the problems of requests that came to no outcome.
+var otherProblems = []definition{
 	{Explanation: api.Explanation{
 		Code: Invalid, Status: http.StatusBadRequest,
 		Title: "Invalid request",
@@ -300,9 +300,9 @@ func Explain(code string) (api.Explanation, bool) {
 // All lists all explanations: refusals in their order of precedence,
 // then everything else that can go wrong.
 func All() []api.Explanation {
-	all := make([]api.Explanation, len(table))
-	for i := range table {
-		all[i] = table[i].Explanation
+	all := make([]api.Explanation, len(definitions))
+	for i := range definitions {
+		all[i] = definitions[i].Explanation
 	}
 	return all
 }

@@ -24,21 +24,21 @@ func TestEveryOutcomeHasARow(t *testing.T) {
 			t.Errorf("code %s: internal %v, row %v", code, internal, row != nil)
 		}
 	}
-	if !slices.IsSortedFunc(refusals, func(a, b problem) int { return int(a.outcome) - int(b.outcome) }) {
+	if !slices.IsSortedFunc(rejections, func(a, b definition) int { return int(a.outcome) - int(b.outcome) }) {
 		t.Error("the refusals are out of order")
 	}
 }
 
-// TestEveryRefusal describes every refusal by every operation that has words of its own, with and without facts:
+// TestEveryRejection describes every refusal by every operation that has words of its own, with and without facts:
 // what the words name is in the answer when it is known.
-func TestEveryRefusal(t *testing.T) {
+func TestEveryRejection(t *testing.T) {
 	held := allocator.Reservation{
 		ID: allocator.ReservationID{Shard: 1, Seq: 1}, Status: allocator.StatusCanceled, Created: 1, Expires: 2, Ended: 3,
 		Lines: []allocator.Line{{SKU: "demo", Quantity: 1}},
 	}
 	full := router.Refusal{SKU: "demo", Requested: 3, Available: 2, Limit: 1, Reservation: held}
-	for i := range refusals {
-		row := &refusals[i]
+	for i := range rejections {
+		row := &rejections[i]
 		for _, op := range []string{"extend", "confirm", "return", "cancel", "put_sku", "reserve"} {
 			for _, r := range []router.Refusal{{}, full} {
 				known := r.SKU != ""
@@ -47,7 +47,7 @@ func TestEveryRefusal(t *testing.T) {
 				if p.Code != row.outcome.String() || p.Retryable || known && strings.Contains(p.Detail, "{") || !strings.HasSuffix(p.Detail, ".") {
 					t.Errorf("%s of %s: %+v", row.outcome, op, p)
 				}
-				words := cmp.Or(row.on[op], row.detail)
+				words := cmp.Or(row.detailByOp[op], row.detail)
 				for name, shown := range map[string]bool{
 					"sku": p.SKU != "", "requested": p.Requested != nil, "available": p.Available != nil, "limit": p.Limit != nil, "reservation": p.Reservation != nil,
 				} {
@@ -64,8 +64,8 @@ func TestEveryRefusal(t *testing.T) {
 	}
 }
 
-// TestSoldLongAgo: of a reservation whose record is gone only its id is told.
-func TestSoldLongAgo(t *testing.T) {
+// TestPurgedSaleShowsOnlyItsID: of a reservation whose record is gone only its id is told.
+func TestPurgedSaleShowsOnlyItsID(t *testing.T) {
 	sold := allocator.Reservation{ID: allocator.ReservationID{Shard: 1, Seq: 1}, Status: allocator.StatusConfirmed}
 	p := Describe(&router.Refusal{Code: allocator.CodeReturnPeriodOver, Reservation: sold}, Origin{Op: "return"})
 	if p.Reservation != nil || !strings.HasPrefix(p.Detail, "Reservation r-") {

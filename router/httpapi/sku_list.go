@@ -11,23 +11,23 @@ import (
 // listSKUs is GET /v1/skus.
 func listSKUs(c *call) error {
 	s := input.Selection(c.query.Get("prefix"), c.query.Get("search"), c.query.Get("filter"))
-	if err := c.permit(s.Prefix); err != nil {
+	if err := c.authorizeSKU(s.Prefix); err != nil {
 		return err
 	}
 	if strings.HasPrefix(c.r.Header.Get("Accept"), csvType) {
 		return exportSKUs(c, s)
 	}
 	if c.query.Has("top") && c.query.Get("search")+c.query.Get("filter") != "" {
-		c.badParam("top", "cannot be combined with search or filter")
-		return c.faults()
+		c.addParamError("top", "cannot be combined with search or filter")
+		return c.validationError()
 	} else if c.query.Has("top") {
-		return busiest(c, s.Prefix)
+		return listBusiestSKUs(c, s.Prefix)
 	}
-	rows, cursor, err := c.Router.SKUs(c.ctx, s, c.query.Get("cursor"), c.page())
+	rows, cursor, err := c.Router.SKUs(c.ctx, s, c.query.Get("cursor"), c.pageSize())
 	if err != nil {
 		return err
 	}
-	page := api.SKUPage{Data: make([]api.SKUSummary, len(rows)), NextCursor: next(cursor)}
+	page := api.SKUPage{Data: make([]api.SKUSummary, len(rows)), NextCursor: nextCursorOrNil(cursor)}
 	for i := range rows {
 		page.Data[i] = router.Summary(&rows[i])
 	}
@@ -46,24 +46,24 @@ func listSKUs(c *call) error {
 		page.Total = new(int)
 		*page.Total, err = c.Router.Total(c.ctx, s)
 	}
-	return c.answer(page, err)
+	return c.writeJSONOrFail(page, err)
 }
 
 // getSKUs is POST /v1/stock.
 func getSKUs(c *call, body *api.AvailabilityRequest) error {
-	names, err := c.permitAll(body.SKUs)
+	names, err := c.authorizeSKUs(body.SKUs)
 	if err != nil {
 		return err
 	}
 	all, err := c.Router.Documents(c.ctx, names)
-	return c.answer(api.SKUList{Data: all}, err)
+	return c.writeJSONOrFail(api.SKUList{Data: all}, err)
 }
 
-// busiest answers with the SKUs that are asked for most. It has one page.
-func busiest(c *call, prefix string) error {
+// listBusiestSKUs answers with the SKUs that are asked for most. It has one page.
+func listBusiestSKUs(c *call, prefix string) error {
 	page := api.SKUPage{Data: []api.SKUSummary{}}
 	for _, busy := range c.Watch.Busy(c.ctx, c.Router) {
-		if len(page.Data) == c.page() || !strings.HasPrefix(busy.SKU, prefix) {
+		if len(page.Data) == c.pageSize() || !strings.HasPrefix(busy.SKU, prefix) {
 			continue
 		}
 		stock, err := c.Router.Stock(c.ctx, busy.SKU, false)
@@ -76,5 +76,5 @@ func busiest(c *call, prefix string) error {
 			SafetyStock: int64(stock.Anchor.Policy.SafetyStock), Policy: v.Policy, CreatedAt: v.CreatedAt, UpdatedAt: v.UpdatedAt,
 		})
 	}
-	return c.answer(page, nil)
+	return c.writeJSONOrFail(page, nil)
 }

@@ -14,8 +14,8 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// parallel is how many SKUs are changed at the same time: enough to share log entries, few enough to leave room for sales.
-const parallel = 1000
+// maxParallelSKUs is how many SKUs are changed at the same time: enough to share log entries, few enough to leave room for sales.
+const maxParallelSKUs = 1000
 
 // Do does what the steps say. Counts come first: one that is refused must leave its row's policy as it is. Components come before what
 // consists of them.
@@ -27,16 +27,16 @@ func (im *Import) Do(ctx context.Context) {
 				s.err = nil
 			}
 		}
-		im.count(ctx, key)
+		im.recordCounts(ctx, key)
 		for _, bundles := range []bool{false, true} {
-			_ = router.InParallel(parallel, len(im.steps), func(i int) error {
+			_ = router.InParallel(maxParallelSKUs, len(im.steps), func(i int) error {
 				if s := &im.steps[i]; s.err == nil && (s.put != nil && len(s.put.Components) > 0) == bundles {
-					s.err = im.finish(ctx, s, im.File.Rows[i].SKU, key)
+					s.err = im.applyPutAndRestock(ctx, s, im.File.Rows[i].SKU, key)
 				}
 				return nil
 			})
 			if i := slices.IndexFunc(im.steps, func(s step) bool { return router.Passing(s.err) }); i >= 0 {
-				im.postpone(im.steps[i].err)
+				im.postponePuts(im.steps[i].err)
 				return im.steps[i].err
 			}
 		}
@@ -44,47 +44,47 @@ func (im *Import) Do(ctx context.Context) {
 	})
 }
 
-// postpone leaves the bundles for the next try: their components may be missing.
-func (im *Import) postpone(why error) {
+// postponePuts leaves the bundles for the next try: their components may be missing.
+func (im *Import) postponePuts(cause error) {
 	for i := range im.steps {
 		if s := &im.steps[i]; s.err == nil && s.put != nil {
-			s.err = why
+			s.err = cause
 		}
 	}
 }
 
-// count brings the counts in.
-func (im *Import) count(ctx context.Context, key string) {
-	var all []*step
+// recordCounts brings the counts in.
+func (im *Import) recordCounts(ctx context.Context, key string) {
+	var pending []*step
 	for i := range im.steps {
 		if s := &im.steps[i]; s.err == nil && s.count != nil {
-			all = append(all, s)
+			pending = append(pending, s)
 		}
 	}
-	for part := range slices.Chunk(all, input.MaxItems) {
-		counts := make([]router.CountItem, len(part))
-		for i, s := range part {
+	for batch := range slices.Chunk(pending, input.MaxItems) {
+		counts := make([]router.CountItem, len(batch))
+		for i, s := range batch {
 			counts[i].CountItem, counts[i].IdempotencyKey = *s.count, key
 		}
-		done, err := im.Router.Counts(ctx, counts)
-		for i, s := range part {
+		outcomes, err := im.Router.Counts(ctx, counts)
+		for i, s := range batch {
 			if s.err = err; err == nil {
-				s.err = done[i].Err
+				s.err = outcomes[i].Err
 			}
 			if s.err != nil {
 				continue
 			}
-			s.count, s.After = nil, done[i].OnHand
-			shortfallRaisedVersion := done[i].Short > 0 && im.Router.Agreed().Format < format.Rules
+			s.count, s.After = nil, outcomes[i].OnHand
+			shortfallRaisedVersion := outcomes[i].Short > 0 && im.Router.Agreed().Format < format.Rules
 			if s.put != nil && shortfallRaisedVersion {
-				s.put.IfMatch = done[i].Version
+				s.put.IfMatch = outcomes[i].Version
 			}
 		}
 	}
 }
 
-// finish does the rest of a step.
-func (im *Import) finish(ctx context.Context, s *step, sku, key string) error {
+// applyPutAndRestock does the rest of a step.
+func (im *Import) applyPutAndRestock(ctx context.Context, s *step, sku, key string) error {
 	if s.put != nil {
 		s.put.Key = key
 		if _, err := im.Router.StoreSKU(ctx, s.put); err != nil {
@@ -92,12 +92,12 @@ func (im *Import) finish(ctx context.Context, s *step, sku, key string) error {
 		}
 		s.put = nil
 	}
-	if s.delivered != nil {
-		done, err := im.Router.Restock(ctx, sku, im.Delivery, s.delivered)
+	if s.restock != nil {
+		result, err := im.Router.Restock(ctx, sku, im.Delivery, s.restock)
 		if err != nil {
 			return err
 		}
-		if s.delivered = nil; done.Replayed && s.Rules == "" && s.Outcome == api.ImportChanged {
+		if s.restock = nil; result.Replayed && s.Rules == "" && s.Outcome == api.ImportChanged {
 			s.Outcome, s.After = api.ImportSame, s.Before
 		}
 	}
@@ -108,18 +108,18 @@ func (im *Import) finish(ctx context.Context, s *step, sku, key string) error {
 func (im *Import) Results() []api.ImportResult {
 	all := make([]api.ImportResult, len(im.steps))
 	for i := range all {
-		all[i] = im.result(i, &im.steps[i])
+		all[i] = im.rowResult(i, &im.steps[i])
 	}
 	return all
 }
 
 // Unfit gives the result of a row that is not taken, whatever there is of its SKU; false: it is no such row.
 func (im *Import) Unfit(row int) (api.ImportResult, bool) {
-	s := step{err: im.wrong(im.File.Rows[row])}
-	return im.result(row, &s), s.err != nil
+	s := step{err: im.validateRow(im.File.Rows[row])}
+	return im.rowResult(row, &s), s.err != nil
 }
 
-func (im *Import) result(i int, s *step) api.ImportResult {
+func (im *Import) rowResult(i int, s *step) api.ImportResult {
 	row, r := im.File.Rows[i], s.ImportResult
 	if r.Line, r.SKU, r.Status = row.Lines[0], row.SKU, http.StatusOK; r.Outcome == api.ImportCreated {
 		r.Status = http.StatusCreated

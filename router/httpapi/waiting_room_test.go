@@ -12,11 +12,11 @@ import (
 func TestPurchaseToken(t *testing.T) {
 	h := newHarness(t)
 	var made api.PurchaseToken
-	h.do("POST", "/v1/tokens", `{"sku":"demo","buyer_id":"ann"}`).want(http.StatusCreated).decode(&made)
+	h.do("POST", "/v1/tokens", `{"sku":"demo","buyer_id":"ann"}`).wantStatus(http.StatusCreated).decode(&made)
 	if !strings.HasPrefix(made.Token, "pt_") || made.ExpiresAt == 0 {
 		t.Errorf("got %+v", made)
 	}
-	h.do("POST", "/v1/tokens", `{"buyer_id":"ann"}`).problem(http.StatusBadRequest, problems.Invalid)
+	h.do("POST", "/v1/tokens", `{"buyer_id":"ann"}`).wantProblem(http.StatusBadRequest, problems.Invalid)
 }
 
 // TestAdmission covers what a waiting room is told, for each state of a sale.
@@ -34,12 +34,12 @@ func TestAdmission(t *testing.T) {
 		{api.Availability{Status: api.SalePaused, SoldOut: true}, 0, false},
 		{api.Availability{Status: api.SaleEnded}, 0, false},
 	} {
-		if got := admissionOf(&row.a).(*api.Admission); got.Admit != row.admit || got.MoreLater != row.later {
+		if got := toAPIAdmission(&row.a).(*api.Admission); got.Admit != row.admit || got.MoreLater != row.later {
 			t.Errorf("%+v: %+v", row.a, got)
 		}
 	}
 	var got api.Admission
-	newHarness(t).do("GET", "/v1/skus/demo/admission", "").want(http.StatusOK).decode(&got)
+	newHarness(t).do("GET", "/v1/skus/demo/admission", "").wantStatus(http.StatusOK).decode(&got)
 	if got.SKU != "demo" || got.Admit != 1000 || !got.MoreLater {
 		t.Errorf("got %+v", got)
 	}

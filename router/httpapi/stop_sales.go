@@ -14,8 +14,8 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// setSales is POST /v1/cluster/stop-sales and /resume-sales.
-func setSales(stop bool) func(*call, *struct{}) error {
+// salesSwitchHandler is POST /v1/cluster/stop-sales and /resume-sales.
+func salesSwitchHandler(stop bool) func(*call, *struct{}) error {
 	return func(c *call, _ *struct{}) error {
 		if c.Router.Agreed().Format >= format.Facts {
 			return c.setClusterSales(stop)
@@ -23,27 +23,27 @@ func setSales(stop bool) func(*call, *struct{}) error {
 		if !stop {
 			return &problems.Error{Code: problems.ChangeRefused, Detail: "until you run stockade cluster upgrade, stopping sales pauses each SKU in a bulk change. To resume sales, undo that change in the console's audit log or with stockade sku undo"}
 		}
-		result, err := c.many(&api.BulkRequest{All: true, Paused: &stop})
+		result, err := c.runBulkChange(&api.BulkRequest{All: true, Paused: &stop})
 		if err != nil {
 			return err
 		}
 		result.Done = true
-		_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(streamWrite))
-		return c.answer(api.Sales{BySKU: result}, nil)
+		_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTimeout))
+		return c.writeJSONOrFail(api.Sales{BySKU: result}, nil)
 	}
 }
 
 // setClusterSales stops or resumes sales in the cluster configuration.
 func (c *call) setClusterSales(stop bool) error {
-	request := router.SalesRequest{Stop: stop, By: c.who(), Key: c.key, IfVersion: c.version()}
-	if err := c.faults(); err != nil {
+	request := router.SalesRequest{Stop: stop, By: c.clientName(), Key: c.idempotencyKey, IfVersion: c.parseIfMatch()}
+	if err := c.validationError(); err != nil {
 		return err
 	}
 	sales, err := c.Router.SetSales(c.ctx, request)
-	if refused, ok := errors.AsType[*clusterconfig.RefusedError](err); ok && refused.Outdated {
-		return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: refused.Reason}
+	if rejection, ok := errors.AsType[*clusterconfig.RefusedError](err); ok && rejection.Outdated {
+		return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: rejection.Reason}
 	}
-	return c.answer(sales, err)
+	return c.writeJSONOrFail(sales, err)
 }
 
 type salesState struct {

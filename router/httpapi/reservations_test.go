@@ -16,17 +16,17 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-const oneDemo = `{"sku":"demo","quantity":1}`
+const reserveOneDemo = `{"sku":"demo","quantity":1}`
 
 // TestReserve covers what a reservation answers and what reaches the router.
 func TestReserve(t *testing.T) {
 	h := newHarness(t)
 	body := `{"ttl_seconds":90, "lines":[{"quantity":2,"sku":"demo"},{"sku":"n\u0065w","quantity":1000000000},{"sku":"demo","quantity":3}],
 		"buyer_id":"b-é","reference":"a \"quoted\" order \u2028","wait_ms":1500}`
-	h.put("new", 1_000_000_000)
+	h.createSKU("new", 1_000_000_000)
 	a := h.do("POST", "/v1/reservations", body, `Idempotency-Key: "k-1"`)
-	r := a.reservation(http.StatusCreated)
-	got := h.last().(*allocator.Reserve)
+	r := a.wantReservation(http.StatusCreated)
+	got := h.lastCommand().(*allocator.Reserve)
 	want := []allocator.Line{{SKU: "demo", Quantity: 5}, {SKU: "new", Quantity: 1_000_000_000}}
 	if got.BuyerID != "b-é" || got.Reference != "a \"quoted\" order \u2028" || got.TTL != 90_000 || !slices.Equal(got.Lines, want) {
 		t.Errorf("the shard got %+v", got)
@@ -41,7 +41,7 @@ func TestReserve(t *testing.T) {
 	if !strings.Contains(string(a.body), `"created_at":"2026-09-21T14:13:20.123Z"`) {
 		t.Errorf("times are not RFC 3339 in UTC with milliseconds: %s", a.body)
 	}
-	if got := h.do("GET", a.Header.Get("Location"), "").reservation(http.StatusOK); !reflect.DeepEqual(got, r) {
+	if got := h.do("GET", a.Header.Get("Location"), "").wantReservation(http.StatusOK); !reflect.DeepEqual(got, r) {
 		t.Errorf("read back %+v, want %+v", got, r)
 	}
 }
@@ -49,85 +49,85 @@ func TestReserve(t *testing.T) {
 // TestReplay covers idempotency: bare and quoted keys are the same key.
 func TestReplay(t *testing.T) {
 	h := newHarness(t)
-	first := h.do("POST", "/v1/reservations", oneDemo, "Idempotency-Key: k").reservation(http.StatusCreated)
-	a := h.do("POST", "/v1/reservations", oneDemo, `Idempotency-Key: "k"`)
-	if again := a.reservation(http.StatusCreated); again.ID != first.ID || again.StatusNow != api.StatusReserved || a.Header.Get(headerReplayed) != "true" || a.Header.Get("Location") == "" {
+	first := h.do("POST", "/v1/reservations", reserveOneDemo, "Idempotency-Key: k").wantReservation(http.StatusCreated)
+	a := h.do("POST", "/v1/reservations", reserveOneDemo, `Idempotency-Key: "k"`)
+	if again := a.wantReservation(http.StatusCreated); again.ID != first.ID || again.StatusNow != api.StatusReserved || a.Header.Get(headerReplayed) != "true" || a.Header.Get("Location") == "" {
 		t.Errorf("a repeated request got %+v, %v", again, a.Header)
 	}
 	h.do("POST", "/v1/reservations/"+first.ID+"/cancel", "")
-	again := h.do("POST", "/v1/reservations", oneDemo, "Idempotency-Key: k").reservation(http.StatusCreated)
+	again := h.do("POST", "/v1/reservations", reserveOneDemo, "Idempotency-Key: k").wantReservation(http.StatusCreated)
 	if again.Status != api.StatusReserved || again.StatusNow != api.StatusCanceled {
 		t.Errorf("repeated after a cancel: %+v", again)
 	}
 	h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":2}`, "Idempotency-Key: k").
-		problem(http.StatusUnprocessableEntity, "idempotency-key-reused")
+		wantProblem(http.StatusUnprocessableEntity, "idempotency-key-reused")
 }
 
-// TestReserveRefused covers refusals with their facts.
-func TestReserveRefused(t *testing.T) {
+// TestReserveRejections covers refusals with their facts.
+func TestReserveRejections(t *testing.T) {
 	h := newHarness(t)
-	p := h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":11}`).problem(http.StatusConflict, "insufficient-stock")
+	p := h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":11}`).wantProblem(http.StatusConflict, "insufficient-stock")
 	if p.SKU != "mug" || *p.Requested != 11 || *p.Available != 10 || p.Limit != nil || p.Retryable {
 		t.Errorf("got %+v", p)
 	}
 	if !strings.Contains(p.Detail, "mug: 11 requested, 10 available") {
 		t.Errorf("detail %q", p.Detail)
 	}
-	p = h.do("POST", "/v1/reservations", `{"sku":"none","quantity":1}`).problem(http.StatusNotFound, "sku-not-found")
+	p = h.do("POST", "/v1/reservations", `{"sku":"none","quantity":1}`).wantProblem(http.StatusNotFound, "sku-not-found")
 	if p.SKU != "none" || p.Requested != nil {
 		t.Errorf("got %+v", p)
 	}
 }
 
-// TestSteps covers confirm, cancel, extend and return.
-func TestSteps(t *testing.T) {
+// TestReservationLifecycle covers confirm, cancel, extend and return.
+func TestReservationLifecycle(t *testing.T) {
 	h := newHarness(t)
-	id := h.do("POST", "/v1/reservations", oneDemo).reservation(http.StatusCreated).ID
+	id := h.do("POST", "/v1/reservations", reserveOneDemo).wantReservation(http.StatusCreated).ID
 	at := "/v1/reservations/" + id
-	if r := h.do("POST", at+"/extend", `{"ttl_seconds":3600}`).reservation(http.StatusOK); r.ExpiresAt != api.Time(fakeNow+3_600_000) {
+	if r := h.do("POST", at+"/extend", `{"ttl_seconds":3600}`).wantReservation(http.StatusOK); r.ExpiresAt != api.Time(fakeNow+3_600_000) {
 		t.Errorf("extended to %s", r.ExpiresAt)
 	}
-	h.do("PATCH", "/v1/skus/demo", `{"max_ttl_seconds":3600}`).want(http.StatusOK)
-	p := h.do("POST", at+"/extend", `{"ttl_seconds":90000}`).problem(http.StatusBadRequest, "ttl-limit-exceeded")
-	if got := places(t, trimStops(p.Errors)); len(got) != 1 || got[0] != "/ttl_seconds" {
+	h.do("PATCH", "/v1/skus/demo", `{"max_ttl_seconds":3600}`).wantStatus(http.StatusOK)
+	p := h.do("POST", at+"/extend", `{"ttl_seconds":90000}`).wantProblem(http.StatusBadRequest, "ttl-limit-exceeded")
+	if got := errorLocations(t, trimFinalPeriods(p.Errors)); len(got) != 1 || got[0] != "/ttl_seconds" {
 		t.Errorf("faults at %q", got)
 	}
-	h.do("POST", at+"/return", "").problem(http.StatusConflict, "reservation-not-confirmed")
+	h.do("POST", at+"/return", "").wantProblem(http.StatusConflict, "reservation-not-confirmed")
 	for _, body := range []string{`{"lines":[{"sku":"demo","quantity":1}]}`, "", "{}"} {
-		if r := h.do("POST", at+"/confirm", body).reservation(http.StatusOK); r.Status != api.StatusConfirmed || r.EndedAt == 0 {
+		if r := h.do("POST", at+"/confirm", body).wantReservation(http.StatusOK); r.Status != api.StatusConfirmed || r.EndedAt == 0 {
 			t.Errorf("confirmed with %q: %+v", body, r)
 		}
 	}
-	if p := h.do("POST", at+"/cancel", "").problem(http.StatusConflict, "reservation-confirmed"); p.Reservation == nil || p.Reservation.ID != id {
+	if p := h.do("POST", at+"/cancel", "").wantProblem(http.StatusConflict, "reservation-confirmed"); p.Reservation == nil || p.Reservation.ID != id {
 		t.Errorf("the problem does not show the reservation: %+v", p)
 	}
-	h.do("POST", at+"/return", `{"lines":[{"sku":"demo","quantity":1}]}`, "Idempotency-Key: r-1").reservation(http.StatusOK)
+	h.do("POST", at+"/return", `{"lines":[{"sku":"demo","quantity":1}]}`, "Idempotency-Key: r-1").wantReservation(http.StatusOK)
 
-	other := h.do("POST", "/v1/reservations", oneDemo).reservation(http.StatusCreated).ID
+	other := h.do("POST", "/v1/reservations", reserveOneDemo).wantReservation(http.StatusCreated).ID
 	for _, body := range []string{"", "{}"} {
-		if r := h.do("POST", "/v1/reservations/"+other+"/cancel", body).reservation(http.StatusOK); r.Status != api.StatusCanceled {
+		if r := h.do("POST", "/v1/reservations/"+other+"/cancel", body).wantReservation(http.StatusOK); r.Status != api.StatusCanceled {
 			t.Errorf("canceled: %+v", r)
 		}
 	}
-	h.do("POST", "/v1/reservations/"+other+"/confirm", "").problem(http.StatusConflict, "reservation-canceled")
+	h.do("POST", "/v1/reservations/"+other+"/confirm", "").wantProblem(http.StatusConflict, "reservation-canceled")
 }
 
-// trimStops takes the full stops off details that are sentences.
-func trimStops(errs []api.FieldError) []api.FieldError {
+// trimFinalPeriods takes the full stops off details that are sentences.
+func trimFinalPeriods(errs []api.FieldError) []api.FieldError {
 	for i := range errs {
 		errs[i].Detail = strings.TrimSuffix(errs[i].Detail, ".")
 	}
 	return errs
 }
 
-// TestForgottenReservation covers a reservation whose record is gone: its id is valid.
-func TestForgottenReservation(t *testing.T) {
+// TestPurgedReservation covers a reservation whose record is gone: its id is valid.
+func TestPurgedReservation(t *testing.T) {
 	h := newHarness(t)
-	at := "/v1/reservations/" + anID
+	at := "/v1/reservations/" + unknownReservationID
 	for step, advice := range map[string]string{
 		"/confirm": "Create a new reservation, or refund the payment", "/cancel": "It no longer reserves any units", "/return": "retry with its lines, an Idempotency-Key",
 	} {
-		p := h.do("POST", at+step, "").problem(http.StatusNotFound, "reservation-not-found")
+		p := h.do("POST", at+step, "").wantProblem(http.StatusNotFound, "reservation-not-found")
 		if !strings.Contains(p.Detail, "The reservation ID is valid") || !strings.Contains(p.Detail, advice) {
 			t.Errorf("%s: %s", step, p.Detail)
 		}
@@ -136,7 +136,7 @@ func TestForgottenReservation(t *testing.T) {
 
 // TestMistypedID covers ids whose checksum does not fit, and ids of nobody.
 func TestMistypedID(t *testing.T) {
-	for _, id := range []string{"x", "r-", anID[:len(anID)-1], strings.Replace(anID, "2", "3", 1) + "x", "r-zzzzzzzzzzzzzzzz", "%00"} {
+	for _, id := range []string{"x", "r-", unknownReservationID[:len(unknownReservationID)-1], strings.Replace(unknownReservationID, "2", "3", 1) + "x", "r-zzzzzzzzzzzzzzzz", "%00"} {
 		h := newHarness(t)
 		for _, target := range []string{"", "/confirm", "/cancel", "/extend", "/return"} {
 			method, body := "POST", ""
@@ -146,44 +146,44 @@ func TestMistypedID(t *testing.T) {
 			case "/extend":
 				body = `{"ttl_seconds":1}`
 			}
-			h.do(method, "/v1/reservations/"+id+target, body).problem(http.StatusNotFound, "reservation-not-found")
+			h.do(method, "/v1/reservations/"+id+target, body).wantProblem(http.StatusNotFound, "reservation-not-found")
 		}
-		if n := h.asked(); n > 2 { // it has made two SKUs
+		if n := h.shardRequestCount(); n > 2 { // it has made two SKUs
 			t.Errorf("%q reached a shard", id)
 		}
 	}
 }
 
-// TestExpired covers the status of reservation-expired: 410, but 409 for a return.
-func TestExpired(t *testing.T) {
+// TestExpiredReservationStatus covers the status of reservation-expired: 410, but 409 for a return.
+func TestExpiredReservationStatus(t *testing.T) {
 	h := newHarness(t)
-	h.fail = &router.Refusal{
+	h.injectedErr = &router.Refusal{
 		Code: allocator.CodeReservationExpired, SKU: "demo", Requested: 2, Available: 1,
 		Reservation: allocator.Reservation{
 			ID: allocator.ReservationID{Shard: 1, Seq: 1}, Status: allocator.StatusExpired, Created: 1, Expires: fakeNow,
 			Lines: []allocator.Line{{SKU: "demo", Quantity: 2}},
 		},
 	}
-	at := "/v1/reservations/" + anID
-	p := h.do("POST", at+"/confirm", "").problem(http.StatusGone, "reservation-expired")
+	at := "/v1/reservations/" + unknownReservationID
+	p := h.do("POST", at+"/confirm", "").wantProblem(http.StatusGone, "reservation-expired")
 	if p.Reservation == nil || *p.Available != 1 || !strings.Contains(p.Detail, "expired at 2026-09-21T14:13:20.123Z, and SKU demo no longer has enough stock: 2 needed, 1 available") {
 		t.Errorf("got %+v", p)
 	}
-	h.do("POST", at+"/extend", `{"ttl_seconds":1}`).problem(http.StatusGone, "reservation-expired")
-	h.do("POST", at+"/return", "").problem(http.StatusConflict, "reservation-expired")
+	h.do("POST", at+"/extend", `{"ttl_seconds":1}`).wantProblem(http.StatusGone, "reservation-expired")
+	h.do("POST", at+"/return", "").wantProblem(http.StatusConflict, "reservation-expired")
 }
 
-// TestLinesExceed covers the pointers of refusals, alone and in a batch.
-func TestLinesExceed(t *testing.T) {
+// TestLinesExceedReservationPointers covers the pointers of refusals, alone and in a batch.
+func TestLinesExceedReservationPointers(t *testing.T) {
 	h := newHarness(t)
-	id := h.do("POST", "/v1/reservations", oneDemo).reservation(http.StatusCreated).ID
-	p := h.do("POST", "/v1/reservations/"+id+"/confirm", `{"lines":[{"sku":"demo","quantity":3}]}`).problem(http.StatusBadRequest, "lines-exceed-reservation")
-	if got := places(t, trimStops(p.Errors)); got[0] != "/lines" || *p.Requested != 3 {
+	id := h.do("POST", "/v1/reservations", reserveOneDemo).wantReservation(http.StatusCreated).ID
+	p := h.do("POST", "/v1/reservations/"+id+"/confirm", `{"lines":[{"sku":"demo","quantity":3}]}`).wantProblem(http.StatusBadRequest, "lines-exceed-reservation")
+	if got := errorLocations(t, trimFinalPeriods(p.Errors)); got[0] != "/lines" || *p.Requested != 3 {
 		t.Errorf("faults at %q: %+v", got, p)
 	}
 	var b api.BatchAnswer
-	h.do("POST", "/v1/actions/batch", `{"actions":[{"op":"confirm","id":"`+id+`","lines":[{"sku":"demo","quantity":3}]}]}`).want(http.StatusOK).decode(&b)
-	if got := places(t, trimStops(b.Results[0].Problem.Errors)); got[0] != "/actions/0/lines" {
+	h.do("POST", "/v1/actions/batch", `{"actions":[{"op":"confirm","id":"`+id+`","lines":[{"sku":"demo","quantity":3}]}]}`).wantStatus(http.StatusOK).decode(&b)
+	if got := errorLocations(t, trimFinalPeriods(b.Results[0].Problem.Errors)); got[0] != "/actions/0/lines" {
 		t.Errorf("faults at %q", got)
 	}
 }
@@ -193,16 +193,16 @@ func TestAvailability(t *testing.T) {
 	h := newHarness(t)
 	for _, query := range []string{"", "?consistency=strong"} {
 		var a api.Availability
-		h.do("GET", "/v1/skus/demo/availability"+query, "").want(http.StatusOK).decode(&a)
-		if a.SKU != "demo" || a.Available != 1000 || a.SoldOut || a.AsOf == 0 || len(a.Shards) != map[string]int{"": 0, "?consistency=strong": shards}[query] {
+		h.do("GET", "/v1/skus/demo/availability"+query, "").wantStatus(http.StatusOK).decode(&a)
+		if a.SKU != "demo" || a.Available != 1000 || a.SoldOut || a.AsOf == 0 || len(a.Shards) != map[string]int{"": 0, "?consistency=strong": shardCount}[query] {
 			t.Errorf("got %+v", a)
 		}
 	}
 	rec := httptest.NewRecorder()
-	if h.ops.ServeHTTP(rec, newRequest("GET", "/v1/skus/demo/availability", "")); rec.Code != http.StatusOK {
+	if h.admin.ServeHTTP(rec, newRequest("GET", "/v1/skus/demo/availability", "")); rec.Code != http.StatusOK {
 		t.Errorf("on the ops port: %d %s", rec.Code, rec.Body)
 	}
-	h.do("GET", "/v1/skus/none/availability", "").problem(http.StatusNotFound, "sku-not-found")
+	h.do("GET", "/v1/skus/none/availability", "").wantProblem(http.StatusNotFound, "sku-not-found")
 }
 
 // TestReserveBatch covers a batch of good, refused and faulty items.
@@ -217,7 +217,7 @@ func TestReserveBatch(t *testing.T) {
 		{"idempotency_key":"a b","sku":"demo","quantity":2},
 		7,
 		{"sku":"none","quantity":1},
-		{"lines":[{"sku":"demo","quantity":1},{"sku":"mug","quantity":1}]}]}`).want(http.StatusOK).decode(&b)
+		{"lines":[{"sku":"demo","quantity":1},{"sku":"mug","quantity":1}]}]}`).wantStatus(http.StatusOK).decode(&b)
 	want := []int{201, 400, 201, 422, 400, 400, 404, 201}
 	for i, r := range b.Results {
 		if r.Status != want[i] || r.Replayed != (i == 2) || (r.Problem != nil) == (r.Reservation != nil) {
@@ -226,18 +226,18 @@ func TestReserveBatch(t *testing.T) {
 	}
 	faults := [][]string{1: {"/reservations/1/quantity", "/reservations/1/x"}, 4: {"/reservations/4/idempotency_key"}, 5: {"/reservations/5"}}
 	for i, want := range faults {
-		if want != nil && !reflect.DeepEqual(places(t, b.Results[i].Problem.Errors), want) {
-			t.Errorf("item %d: faults at %q", i, places(t, b.Results[i].Problem.Errors))
+		if want != nil && !reflect.DeepEqual(errorLocations(t, b.Results[i].Problem.Errors), want) {
+			t.Errorf("item %d: faults at %q", i, errorLocations(t, b.Results[i].Problem.Errors))
 		}
 	}
 }
 
-// TestBatchOfFaults covers a batch in which nothing can be done.
-func TestBatchOfFaults(t *testing.T) {
+// TestBatchWithOnlyInvalidItems covers a batch in which nothing can be done.
+func TestBatchWithOnlyInvalidItems(t *testing.T) {
 	h := newHarness(t)
 	var b api.BatchAnswer
-	h.do("POST", "/v1/reservations/batch", `{"reservations":[{}]}`).want(http.StatusOK).decode(&b)
-	if len(b.Results) != 1 || b.Results[0].Status != http.StatusBadRequest || h.asked() != 2 {
+	h.do("POST", "/v1/reservations/batch", `{"reservations":[{}]}`).wantStatus(http.StatusOK).decode(&b)
+	if len(b.Results) != 1 || b.Results[0].Status != http.StatusBadRequest || h.shardRequestCount() != 2 {
 		t.Errorf("got %+v", b)
 	}
 }
@@ -246,13 +246,13 @@ func TestBatchOfFaults(t *testing.T) {
 // next may find no leader, and then nothing was done.
 func TestBatchFailure(t *testing.T) {
 	for item, hint := range map[string]string{
-		oneDemo: "may apply it twice",
+		reserveOneDemo: "may apply it twice",
 		`{"idempotency_key":"k","sku":"demo","quantity":1}`: "the same Idempotency-Key",
 	} {
 		h := newHarness(t)
 		h.shards.Misbehave(fakeshards.Always(fakeshards.LostRequest))
 		var b api.BatchAnswer
-		h.do("POST", "/v1/reservations/batch", `{"reservations":[`+item+`]}`, "X-Timeout-Ms: 50").want(http.StatusOK).decode(&b)
+		h.do("POST", "/v1/reservations/batch", `{"reservations":[`+item+`]}`, "X-Timeout-Ms: 50").wantStatus(http.StatusOK).decode(&b)
 		p := b.Results[0].Problem
 		if b.Results[0].Status != http.StatusGatewayTimeout || p.Code != problems.UnknownOutcome || !strings.Contains(p.Detail, hint) {
 			t.Errorf("%s: %+v", item, p)
@@ -263,13 +263,13 @@ func TestBatchFailure(t *testing.T) {
 // TestBatchNotAdmitted: when the router has no room, the batch is refused as a whole.
 func TestBatchNotAdmitted(t *testing.T) {
 	h := newHarness(t)
-	h.fail = &router.Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true}
+	h.injectedErr = &router.Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true}
 	for path, body := range map[string]string{
-		"/v1/reservations/batch": `{"reservations":[{},` + oneDemo + `]}`,
-		"/v1/actions/batch":      `{"actions":[{"op":"cancel","id":"` + anID + `"}]}`,
+		"/v1/reservations/batch": `{"reservations":[{},` + reserveOneDemo + `]}`,
+		"/v1/actions/batch":      `{"actions":[{"op":"cancel","id":"` + unknownReservationID + `"}]}`,
 	} {
 		a := h.do("POST", path, body)
-		if a.problem(http.StatusServiceUnavailable, problems.Overloaded); a.Header.Get("Retry-After") != "1" {
+		if a.wantProblem(http.StatusServiceUnavailable, problems.Overloaded); a.Header.Get("Retry-After") != "1" {
 			t.Errorf("%s: %v", path, a.Header)
 		}
 	}
@@ -280,10 +280,10 @@ func TestActions(t *testing.T) {
 	h := newHarness(t)
 	var ids [4]string
 	for i := range ids {
-		ids[i] = h.do("POST", "/v1/reservations", oneDemo).reservation(http.StatusCreated).ID
+		ids[i] = h.do("POST", "/v1/reservations", reserveOneDemo).wantReservation(http.StatusCreated).ID
 	}
 	one, two, three, sold := ids[0], ids[1], ids[2], ids[3]
-	h.do("POST", "/v1/reservations/"+sold+"/confirm", "").want(http.StatusOK)
+	h.do("POST", "/v1/reservations/"+sold+"/confirm", "").wantStatus(http.StatusOK)
 	var b api.BatchAnswer
 	h.do("POST", "/v1/actions/batch", `{"actions":[
 		{"op":"confirm","id":"`+one+`","lines":[{"sku":"demo","quantity":1}]},
@@ -295,7 +295,7 @@ func TestActions(t *testing.T) {
 		{"op":"extend","id":"`+one+`"},
 		{"op":"cancel","id":"`+one+`","ttl_seconds":5,"lines":[{"sku":"demo","quantity":1}],"idempotency_key":"k"},
 		{"id":5},
-		{"op":"cancel","id":"`+sold+`"}]}`).want(http.StatusOK).decode(&b)
+		{"op":"cancel","id":"`+sold+`"}]}`).wantStatus(http.StatusOK).decode(&b)
 	want := []int{200, 200, 200, 200, 404, 400, 400, 400, 400, 409}
 	for i, r := range b.Results {
 		if r.Status != want[i] {
@@ -308,41 +308,41 @@ func TestActions(t *testing.T) {
 		8: {"/actions/8/id", "/actions/8/op"},
 	}
 	for i, want := range faults {
-		if want != nil && !reflect.DeepEqual(places(t, b.Results[i].Problem.Errors), want) {
-			t.Errorf("action %d: faults at %q", i, places(t, b.Results[i].Problem.Errors))
+		if want != nil && !reflect.DeepEqual(errorLocations(t, b.Results[i].Problem.Errors), want) {
+			t.Errorf("action %d: faults at %q", i, errorLocations(t, b.Results[i].Problem.Errors))
 		}
 	}
 }
 
-// TestForeignID uses the id of a reservation of another cluster, whose numbers
+// TestIDFromAnotherCluster uses the id of a reservation of another cluster, whose numbers
 // are the same: it names nothing here.
-func TestForeignID(t *testing.T) {
+func TestIDFromAnotherCluster(t *testing.T) {
 	h := newHarness(t)
 	var made api.Reservation
-	h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":1}`).want(http.StatusCreated).decode(&made)
-	id, err := someMark.Parse(made.ID)
+	h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":1}`).wantStatus(http.StatusCreated).decode(&made)
+	id, err := testIDCodec.Parse(made.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
-	foreign := (someMark + 1).Format(id)
-	asked := h.asked()
-	p := h.do("POST", "/v1/reservations/"+foreign+"/cancel", "").problem(http.StatusNotFound, "reservation-not-found")
+	foreign := (testIDCodec + 1).Format(id)
+	asked := h.shardRequestCount()
+	p := h.do("POST", "/v1/reservations/"+foreign+"/cancel", "").wantProblem(http.StatusNotFound, "reservation-not-found")
 	if !strings.Contains(p.Detail, foreign) || !strings.Contains(p.Detail, "another cluster") {
 		t.Errorf("the detail does not say why: %s", p.Detail)
 	}
-	p = h.do("GET", "/v1/reservations/"+foreign, "").problem(http.StatusNotFound, "reservation-not-found")
-	if got := places(t, p.Errors); !slices.Equal(got, []string{"parameter id"}) { // "stockade events" goes by it
+	p = h.do("GET", "/v1/reservations/"+foreign, "").wantProblem(http.StatusNotFound, "reservation-not-found")
+	if got := errorLocations(t, p.Errors); !slices.Equal(got, []string{"parameter id"}) { // "stockade events" goes by it
 		t.Errorf("faults at %q", got)
 	}
 	var batch api.BatchAnswer
-	h.do("POST", "/v1/actions/batch", `{"actions":[{"op":"cancel","id":"`+foreign+`"}]}`).want(http.StatusOK).decode(&batch)
+	h.do("POST", "/v1/actions/batch", `{"actions":[{"op":"cancel","id":"`+foreign+`"}]}`).wantStatus(http.StatusOK).decode(&batch)
 	if len(batch.Results) != 1 || batch.Results[0].Status != http.StatusNotFound {
 		t.Errorf("in a batch: %+v", batch.Results)
 	}
-	if n := h.asked() - asked; n != 0 {
+	if n := h.shardRequestCount() - asked; n != 0 {
 		t.Errorf("the shards were asked %d times", n)
 	}
-	if id.Seq += 100; h.do("GET", "/v1/reservations/"+someMark.Format(id), "").problem(http.StatusNotFound, "reservation-not-found").Errors != nil {
+	if id.Seq += 100; h.do("GET", "/v1/reservations/"+testIDCodec.Format(id), "").wantProblem(http.StatusNotFound, "reservation-not-found").Errors != nil {
 		t.Error("an id that is forgotten is called wrong")
 	}
 }

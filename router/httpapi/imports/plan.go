@@ -37,12 +37,12 @@ type Import struct {
 	Paused        bool     // new SKUs are
 	OpensAt       api.Time // of new SKUs without a time of their own
 
-	booked []int64 // what BookedNow stands for, of each row with a count
-	steps  []step  // by row
+	assumedBooked []int64 // what BookedNow stands for, of each row with a count
+	steps         []step  // by row
 }
 
 // New makes an import of its parameters, each of which is valid, and says which of them don't go together.
-func New(parameter func(name string) string) (im *Import, wrong []api.FieldError) {
+func New(parameter func(name string) string) (im *Import, conflicts []api.FieldError) {
 	existing := parameter("existing")
 	im = &Import{
 		Policy: strings.Contains(existing, "policy"), Count: strings.Contains(existing, "count"), BookedNow: parameter("booked") != "",
@@ -52,9 +52,9 @@ func New(parameter func(name string) string) (im *Import, wrong []api.FieldError
 	im.CountedAt = input.MovementTime(im.CountedAt, parameter("counted_at"))
 	_ = im.OpensAt.UnmarshalText([]byte(parameter("opens_at")))
 	if im.Count && im.Delivery != "" {
-		wrong = append(wrong, api.FieldError{Parameter: "delivery", Detail: "cannot be combined with existing=count, because a file is either a restock or an inventory count"})
+		conflicts = append(conflicts, api.FieldError{Parameter: "delivery", Detail: "cannot be combined with existing=count, because a file is either a restock or an inventory count"})
 	}
-	return im, wrong
+	return im, conflicts
 }
 
 // Read reads the file as the parameters choose. See stockfile.Read.
@@ -70,52 +70,52 @@ func (im *Import) Read(file io.Reader, parameter func(name string) string, o sto
 // step is what an import does for a row. What is done of it is nil.
 type step struct {
 	api.ImportResult
-	count     *api.CountItem        // of a SKU that exists
-	put       *router.PutSKURequest // a new SKU, or another policy
-	delivered *api.RestockRequest
-	err       error // why the row is refused or skipped
+	count   *api.CountItem        // of a SKU that exists
+	put     *router.PutSKURequest // a new SKU, or another policy
+	restock *api.RestockRequest
+	err     error // why the row is refused or skipped
 }
 
-// present is what there is of a SKU before an import.
-type present struct {
-	policy   api.PatchSKURequest
-	version  uint64
-	paused   bool
-	sums     api.Sums
-	shipping bool     // somebody has told of shipments
-	asOf     api.Time // log time
+// currentSKU is what there is of a SKU before an import.
+type currentSKU struct {
+	policy       api.PatchSKURequest
+	version      uint64
+	paused       bool
+	levels       api.Sums
+	hasShipments bool     // somebody has told of shipments
+	asOf         api.Time // log time
 }
 
 // Prepare finds out what each row would do, and changes nothing.
-func (im *Import) Prepare(ctx context.Context, dry bool) error {
-	var there map[string]*present
-	err := router.Insist(ctx, func() (err error) { there, err = im.look(ctx); return err })
-	if err != nil && (dry || im.changes()) {
+func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
+	var existing map[string]*currentSKU
+	err := router.Insist(ctx, func() (err error) { existing, err = im.readExistingSKUs(ctx); return err })
+	if err != nil && (dryRun || im.updatesExisting()) {
 		return err // else the anchors tell which SKUs exist when they are to create them
 	}
 	im.steps = make([]step, len(im.File.Rows))
 	for i := range im.steps {
 		row, s := im.File.Rows[i], &im.steps[i]
-		if s.err = im.wrong(row); s.err != nil {
+		if s.err = im.validateRow(row); s.err != nil {
 			continue
 		}
-		if now := there[row.SKU]; now != nil {
-			s.err = im.change(s, row, now)
+		if current := existing[row.SKU]; current != nil {
+			s.err = im.planUpdate(s, row, current)
 		} else {
-			s.err = im.create(s, row)
+			s.err = im.planCreate(s, row)
 		}
 		if im.Delivery != "" && s.err == nil {
-			s.err = im.deliver(s, row, there[row.SKU])
+			s.err = im.planRestock(s, row, existing[row.SKU])
 		}
 	}
-	return router.Insist(ctx, func() error { return cmp.Or(im.foresee(ctx), im.recall(ctx)) })
+	return router.Insist(ctx, func() error { return cmp.Or(im.previewTimedCounts(ctx), im.checkRepeatedRestocks(ctx)) })
 }
 
-// changes reports whether SKUs that exist are changed.
-func (im *Import) changes() bool { return im.Policy || im.Count || im.Delivery != "" }
+// updatesExisting reports whether SKUs that exist are changed.
+func (im *Import) updatesExisting() bool { return im.Policy || im.Count || im.Delivery != "" }
 
-// deliver adds the units of a row to what its step does. A new SKU begins without them, so that the delivery is known for it too.
-func (im *Import) deliver(s *step, row *stockfile.Row, now *present) error {
+// planRestock adds the units of a row to what its step does. A new SKU begins without them, so that the delivery is known for it too.
+func (im *Import) planRestock(s *step, row *stockfile.Row, current *currentSKU) error {
 	switch {
 	case row.Units == nil:
 		return &router.Invalid{Errors: []api.FieldError{row.WithoutUnits()}}
@@ -123,58 +123,58 @@ func (im *Import) deliver(s *step, row *stockfile.Row, now *present) error {
 		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but a restock quantity must be 0 to %d", *row.Units, allocator.MaxQuantity))})}
 	case *row.Units == 0:
 		return nil
-	case now == nil && s.put.SafetyStock > 0:
+	case current == nil && s.put.SafetyStock > 0:
 		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/safety_stock", "cannot be set by a restock that creates the SKU: leave it empty, and set it after the import")})}
-	case now == nil:
+	case current == nil:
 		*s.put.OnHand = 0
-	case len(now.policy.Components) > 0:
+	case len(current.policy.Components) > 0:
 		return &router.Refusal{Code: allocator.CodeSKUComposed, SKU: allocator.SKU(row.SKU)}
 	}
-	s.delivered = &api.RestockRequest{Quantity: *row.Units, Reference: im.Delivery}
+	s.restock = &api.RestockRequest{Quantity: *row.Units, Reference: im.Delivery}
 	return nil
 }
 
-// recall asks of which SKUs the delivery was told before.
-func (im *Import) recall(ctx context.Context) error {
+// checkRepeatedRestocks asks of which SKUs the delivery was told before.
+func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
 	var lines []allocator.Line
-	var of []*step
+	var steps []*step
 	for i := range im.steps {
-		if s := &im.steps[i]; s.err == nil && s.delivered != nil {
-			lines, of = append(lines, allocator.Line{SKU: allocator.SKU(im.File.Rows[i].SKU), Quantity: allocator.Quantity(s.delivered.Quantity)}), append(of, s)
+		if s := &im.steps[i]; s.err == nil && s.restock != nil {
+			lines, steps = append(lines, allocator.Line{SKU: allocator.SKU(im.File.Rows[i].SKU), Quantity: allocator.Quantity(s.restock.Quantity)}), append(steps, s)
 		}
 	}
 	if lines == nil {
 		return nil
 	}
-	told, same, err := im.Router.Delivered(ctx, im.Delivery, lines)
-	for i := 0; i < len(of) && err == nil; i++ {
-		switch s := of[i]; {
-		case same[i]:
-			s.delivered = nil
-		case told[i]:
+	keyUsed, sameQuantity, err := im.Router.Delivered(ctx, im.Delivery, lines)
+	for i := 0; i < len(steps) && err == nil; i++ {
+		switch s := steps[i]; {
+		case sameQuantity[i]:
+			s.restock = nil
+		case keyUsed[i]:
 			s.err = &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: fmt.Sprintf("SKU %s was already restocked under the reference %q with a quantity other than %d. "+
 				"Import the difference under a new reference, or adjust the stock", lines[i].SKU, im.Delivery, lines[i].Quantity)}
 		case s.Outcome != api.ImportCreated:
-			s.Outcome, s.After = api.ImportChanged, s.Before+s.delivered.Quantity
+			s.Outcome, s.After = api.ImportChanged, s.Before+s.restock.Quantity
 		}
 	}
 	return err
 }
 
-// foresee asks what will be on hand after counts that say when they were made: units may have come and gone since.
-func (im *Import) foresee(ctx context.Context) error {
+// previewTimedCounts asks what will be on hand after counts that say when they were made: units may have come and gone since.
+func (im *Import) previewTimedCounts(ctx context.Context) error {
 	var counts []*api.CountItem
-	var of []*step
+	var steps []*step
 	for i := range im.steps {
 		if s := &im.steps[i]; s.err == nil && s.count != nil && s.count.CountedAt != 0 {
-			counts, of = append(counts, s.count), append(of, s)
+			counts, steps = append(counts, s.count), append(steps, s)
 		}
 	}
 	if counts == nil {
 		return nil
 	}
 	after, err := im.Router.AfterCounts(ctx, counts)
-	for i, s := range of {
+	for i, s := range steps {
 		if err != nil {
 			break
 		}
@@ -185,34 +185,34 @@ func (im *Import) foresee(ctx context.Context) error {
 	return err
 }
 
-// look reads the SKUs of the file that exist.
-func (im *Import) look(ctx context.Context) (map[string]*present, error) {
+// readExistingSKUs reads the SKUs of the file that exist.
+func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU, error) {
 	var names []allocator.SKU
 	for i := range im.File.Rows {
 		if sku := allocator.SKU(im.File.Rows[i].SKU); allocator.ValidSKU(sku) {
 			names = append(names, sku)
 		}
 	}
-	there := make(map[string]*present)
+	existing := make(map[string]*currentSKU)
 	err := im.Router.Look(ctx, names, func(s *router.Stock) {
 		p := &s.Anchor.Policy
-		there[string(s.Anchor.SKU)] = &present{
+		existing[string(s.Anchor.SKU)] = &currentSKU{
 			policy:  router.Wanted(s.Anchor),
-			version: p.PublicVersion(), paused: p.Paused, sums: s.Sums(),
-			shipping: s.Shipping(), asOf: api.TimeOf(s.AsOf),
+			version: p.PublicVersion(), paused: p.Paused, levels: s.Sums(),
+			hasShipments: s.Shipping(), asOf: api.TimeOf(s.AsOf),
 		}
 	})
-	return there, err
+	return existing, err
 }
 
-// wrong says why a row is not taken, whatever there is of its SKU.
-func (im *Import) wrong(row *stockfile.Row) error {
+// validateRow says why a row is not taken, whatever there is of its SKU.
+func (im *Import) validateRow(row *stockfile.Row) error {
 	switch {
 	case row.Skipped != "":
 		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/sku", "is "+strconv.Quote(row.SKU)+", which was skipped because the row is "+row.Skipped)})}
 	case len(row.Errors) > 0:
 		errs := row.Errors
-		if rest, ok := errors.AsType[*router.Invalid](im.read(row, row.Patch(), true, new(api.PatchSKURequest))); ok { // all at once, or the next import would be refused too
+		if rest, ok := errors.AsType[*router.Invalid](im.decodeRow(row, row.Patch(), true, new(api.PatchSKURequest))); ok { // all at once, or the next import would be refused too
 			errs = append(errs, rest.Errors...)
 		}
 		return &router.Invalid{Errors: errs}
@@ -220,8 +220,8 @@ func (im *Import) wrong(row *stockfile.Row) error {
 	return nil
 }
 
-// create makes a step of a new SKU.
-func (im *Import) create(s *step, row *stockfile.Row) error {
+// planCreate makes a step of a new SKU.
+func (im *Import) planCreate(s *step, row *stockfile.Row) error {
 	if row.Units == nil {
 		return &router.Invalid{Errors: []api.FieldError{row.WithoutUnits()}}
 	}
@@ -229,7 +229,7 @@ func (im *Import) create(s *step, row *stockfile.Row) error {
 		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but the stock of a new SKU must not be negative", *row.Units))})}
 	}
 	var want api.ImportSKU
-	if err := im.read(row, row.Finished(nil, false), false, &want); err != nil {
+	if err := im.decodeRow(row, row.Finished(nil, false), false, &want); err != nil {
 		return err
 	}
 	want.SaleStartsAt = cmp.Or(want.SaleStartsAt, im.OpensAt)
@@ -246,8 +246,8 @@ func (im *Import) create(s *step, row *stockfile.Row) error {
 	return nil
 }
 
-// read reads the JSON that a row has become.
-func (im *Import) read(row *stockfile.Row, text []byte, patch bool, into any) error {
+// decodeRow reads the JSON that a row has become.
+func (im *Import) decodeRow(row *stockfile.Row, text []byte, patch bool, into any) error {
 	d := input.Document{Patch: patch, Plain: im.Plain}
 	d.Read(text, into)
 	if len(d.Errors) > 0 {
@@ -256,35 +256,35 @@ func (im *Import) read(row *stockfile.Row, text []byte, patch bool, into any) er
 	return nil
 }
 
-// change makes a step of what the row says of a SKU that exists.
-func (im *Import) change(s *step, row *stockfile.Row, now *present) (err error) {
-	s.Outcome, s.Before, s.After = api.ImportSame, now.sums.OnHand, now.sums.OnHand
-	policy := now.policy
-	if !im.changes() { // the refusal tells whether it is as it would be created
-		policy.SaleStartsAt, s.Paused = cmp.Or(im.OpensAt, policy.SaleStartsAt), now.paused
+// planUpdate makes a step of what the row says of a SKU that exists.
+func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (err error) {
+	s.Outcome, s.Before, s.After = api.ImportSame, current.levels.OnHand, current.levels.OnHand
+	policy := current.policy
+	if !im.updatesExisting() { // the refusal tells whether it is as it would be created
+		policy.SaleStartsAt, s.Paused = cmp.Or(im.OpensAt, policy.SaleStartsAt), current.paused
 	}
-	if im.Policy || !im.changes() {
-		err = im.read(row, row.Patch(), true, &policy)
-		s.Rules = router.Difference(&now.policy, &policy)
+	if im.Policy || !im.updatesExisting() {
+		err = im.decodeRow(row, row.Patch(), true, &policy)
+		s.Rules = router.Difference(&current.policy, &policy)
 	}
 	switch {
-	case !im.changes():
+	case !im.updatesExisting():
 		return &router.Refusal{Code: allocator.CodeSKUExists, SKU: allocator.SKU(row.SKU)}
 	case err != nil:
 		return err
 	case s.Rules != "":
-		s.put = &router.PutSKURequest{SKU: row.SKU, IfMatch: now.version, PutSKURequest: api.PutSKURequest{PatchSKURequest: policy}}
+		s.put = &router.PutSKURequest{SKU: row.SKU, IfMatch: current.version, PutSKURequest: api.PutSKURequest{PatchSKURequest: policy}}
 		if errs := s.put.Validate(); len(errs) > 0 {
 			return &router.Invalid{Errors: row.Named(errs)}
 		}
 	}
 	if im.Count {
-		if s.count, err = im.counted(row, now); err != nil {
+		if s.count, err = im.planCount(row, current); err != nil {
 			return err
 		}
 	}
 	if s.count != nil && s.count.CountedAt == 0 { // else see foresee
-		s.After = s.count.Counted - s.count.Booked + now.sums.Booked
+		s.After = s.count.Counted - s.count.Booked + current.levels.Booked
 	}
 	if s.put != nil || s.count != nil {
 		s.Outcome = api.ImportChanged
@@ -292,43 +292,43 @@ func (im *Import) change(s *step, row *stockfile.Row, now *present) (err error) 
 	return nil
 }
 
-// counted is the count that a row brings; nil: there is none, or it would change nothing.
-func (im *Import) counted(row *stockfile.Row, now *present) (*api.CountItem, error) {
-	var wrong []api.FieldError // all at once: what helps against one must not lead to the next
+// planCount is the count that a row brings; nil: there is none, or it would change nothing.
+func (im *Import) planCount(row *stockfile.Row, current *currentSKU) (*api.CountItem, error) {
+	var errs []api.FieldError // all at once: what helps against one must not lead to the next
 	if row.Counted == nil {
 		uncounted := row.Uncounted()
 		if uncounted == nil {
 			return nil, nil
 		}
-		wrong = append(wrong, *uncounted)
+		errs = append(errs, *uncounted)
 	}
 	at := cmp.Or(row.Time, im.CountedAt)
 	if row.Booked == nil && !im.BookedNow && at == 0 {
-		wrong = append(wrong, row.Lacks("booked", "is missing, so the time of the count is unknown. Enter the counts in an exported file, which has this column. Otherwise, give the time of the count or declare that no stock has moved since then: specify counted_at=TIME or booked=now"))
+		errs = append(errs, row.Lacks("booked", "is missing, so the time of the count is unknown. Enter the counts in an exported file, which has this column. Otherwise, give the time of the count or declare that no stock has moved since then: specify counted_at=TIME or booked=now"))
 	}
-	if len(wrong) > 0 {
-		return nil, &router.Invalid{Errors: wrong}
+	if len(errs) > 0 {
+		return nil, &router.Invalid{Errors: errs}
 	}
-	count := api.CountItem{SKU: row.SKU, CountRequest: api.CountRequest{Counted: *row.Counted, Booked: now.sums.Booked}}
+	count := api.CountItem{SKU: row.SKU, CountRequest: api.CountRequest{Counted: *row.Counted, Booked: current.levels.Booked}}
 	if row.Booked != nil {
 		count.Booked = *row.Booked
 	} else if at == 0 {
-		im.booked = append(im.booked, count.Booked)
+		im.assumedBooked = append(im.assumedBooked, count.Booked)
 	}
-	same := count.Counted >= 0 && count.Counted-count.Booked == now.sums.OnHand-now.sums.Booked
+	same := count.Counted >= 0 && count.Counted-count.Booked == current.levels.OnHand-current.levels.Booked
 	if same && (at == 0 || row.Time == 0 && row.Exported && row.Booked != nil) { // else it is a count, whatever it says
 		return nil, nil
 	}
-	if at == 0 && im.usesExportTime(row, now) {
+	if at == 0 && im.usesExportTime(row, current) {
 		at = row.ExportedAt
 	}
 	if at == 0 && row.Booked == nil && im.Router.Agreed().Format >= format.Facts {
-		at = now.asOf
+		at = current.asOf
 	}
 	if at != 0 {
 		count.Booked, count.CountedAt = 0, at
 	}
-	return &count, im.countable(row, now, &count)
+	return &count, im.validateCount(row, current, &count)
 }
 
 // maxExportAge is the age up to which the time of an export is the time of its counts. It leaves the import a minute
@@ -337,19 +337,19 @@ const maxExportAge = api.Time(allocator.CountableFor) - api.Time(time.Minute/tim
 
 // usesExportTime reports whether the count of a row is recorded with the time of its export. Otherwise the count is
 // recorded with the exported book inventory, which does not expire.
-func (im *Import) usesExportTime(row *stockfile.Row, now *present) bool {
+func (im *Import) usesExportTime(row *stockfile.Row, current *currentSKU) bool {
 	exported := row.Booked != nil && row.ExportedAt != 0
-	return exported && now.asOf-row.ExportedAt <= maxExportAge && im.Router.Agreed().Format >= format.Rules
+	return exported && current.asOf-row.ExportedAt <= maxExportAge && im.Router.Agreed().Format >= format.Rules
 }
 
-// countable says why a count can't be brought in.
-func (im *Import) countable(row *stockfile.Row, now *present, count *api.CountItem) error {
+// validateCount says why a count can't be brought in.
+func (im *Import) validateCount(row *stockfile.Row, current *currentSKU, count *api.CountItem) error {
 	switch {
 	case count.Counted < 0:
 		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", "must not be negative")})}
-	case count.CountedAt != 0 && count.CountedAt < now.asOf-api.Time(allocator.CountableFor):
+	case count.CountedAt != 0 && count.CountedAt < current.asOf-api.Time(allocator.CountableFor):
 		return &router.Refusal{Code: allocator.CodeCountTooOld, SKU: allocator.SKU(row.SKU)}
-	case now.sums.Committed > 0 && !now.shipping:
+	case current.levels.Committed > 0 && !current.hasShipments:
 		return router.ShippingUnknown(row.SKU)
 	}
 	return nil

@@ -7,47 +7,47 @@ import (
 	"stockade/router/api"
 )
 
-// forgotten begins the detail about a reservation that no shard has. Its id has the cluster's
-// check characters (see unknownID for others), so there was one.
-const forgotten = "The reservation ID is valid, but the reservation ended and was purged after the retention period. "
+// purgedDetailPrefix begins the detail about a reservation that no shard has. Its id has the cluster's
+// check characters (see unknownIDProblem for others), so there was one.
+const purgedDetailPrefix = "The reservation ID is valid, but the reservation ended and was purged after the retention period. "
 
-// freed ends it where nothing is left to do.
-const freed = forgotten + "It no longer reserves any units. Create a new reservation if the buyer still wants them."
+// purgedDetail ends it where nothing is left to do.
+const purgedDetail = purgedDetailPrefix + "It no longer reserves any units. Create a new reservation if the buyer still wants them."
 
 // Texts that are used in several places or outside the table.
 const (
-	overQuantity  = "SKU {sku} has a limit of {limit} per reservation, but the request is for {requested}. Request fewer units."
-	kindStays     = "Cannot convert SKU {sku} to or from a bundle, because its stock records would become invalid. Create a SKU with a different name."
-	useNewKey     = "Use a new key for a new request. To retry the original request, send exactly the same body."
-	correctStock  = useNewKey + " To correct the quantity of the original request, use /adjust for the difference."
-	lowerSafety   = "Set a lower safety_stock, or retry when more units are available."
-	skuChanged    = "SKU {sku} has changed since you read it. Read it again, and retry with the new ETag."
-	alreadyExists = "SKU {sku} already exists and was not changed. Use PATCH to update its policy."
-	restockLate   = "If the returned units can be sold again, add them with /restock on the admin port."
+	overQuantityDetail     = "SKU {sku} has a limit of {limit} per reservation, but the request is for {requested}. Request fewer units."
+	bundleConversionDetail = "Cannot convert SKU {sku} to or from a bundle, because its stock records would become invalid. Create a SKU with a different name."
+	useNewKeyAdvice        = "Use a new key for a new request. To retry the original request, send exactly the same body."
+	correctStockAdvice     = useNewKeyAdvice + " To correct the quantity of the original request, use /adjust for the difference."
+	lowerSafetyStockAdvice = "Set a lower safety_stock, or retry when more units are available."
+	skuChangedDetail       = "SKU {sku} has changed since you read it. Read it again, and retry with the new ETag."
+	skuExistsDetail        = "SKU {sku} already exists and was not changed. Use PATCH to update its policy."
+	restockInsteadAdvice   = "If the returned units can be sold again, add them with /restock on the admin port."
 )
 
-// refusals are the outcomes of commands that may leave the cluster, except OK.
-var refusals = []problem{
+// rejections are the outcomes of commands that may leave the cluster, except OK.
+var rejections = []definition{
 	{
-		outcome:  allocator.CodeKeyReused,
-		detail:   "This Idempotency-Key already created reservation {reservation} (status: {status}).",
-		fallback: "This Idempotency-Key was already used for a different request.",
+		outcome:        allocator.CodeKeyReused,
+		detail:         "This Idempotency-Key already created reservation {reservation} (status: {status}).",
+		fallbackDetail: "This Idempotency-Key was already used for a different request.",
 		advice: map[string]string{
-			anyOp:     useNewKey,
-			"reserve": useNewKey + " To modify the existing reservation, use /change.",
-			"restock": correctStock, "adjust": correctStock,
+			anyOp:     useNewKeyAdvice,
+			"reserve": useNewKeyAdvice + " To modify the existing reservation, use /change.",
+			"restock": correctStockAdvice, "adjust": correctStockAdvice,
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusUnprocessableEntity,
 			Title:  "Idempotency key reused",
 			What:   "The Idempotency-Key was already used for a request with a different body. The key of a reservation is scoped to its buyer_id. If the original request created a reservation, the errors field lists the fields that differ.",
 			Done:   "This request changed nothing. The original request remains in effect.",
-			Do:     useNewKey + " To modify a reservation, use /change. To correct a restock or an adjustment, use /adjust for the difference.",
+			Do:     useNewKeyAdvice + " To modify a reservation, use /change. To correct a restock or an adjustment, use /adjust for the difference.",
 		},
 	},
 	{
-		outcome:  allocator.CodeKeyExpired,
-		fallback: "The timestamp in this Idempotency-Key (a UUIDv7 or ULID) is too old for Stockade to know whether the key was already used.",
+		outcome:        allocator.CodeKeyExpired,
+		fallbackDetail: "The timestamp in this Idempotency-Key (a UUIDv7 or ULID) is too old for Stockade to know whether the key was already used.",
 		advice: map[string]string{
 			anyOp:    "Check your own records for an earlier request with this key. If you still need to send this request, use a new key.",
 			"change": "Keys of /change requests are kept for the retention period only. Read the reservation. If it still needs this change, use a new key.",
@@ -62,11 +62,11 @@ var refusals = []problem{
 	},
 	{
 		outcome: allocator.CodeReservationNotFound,
-		on: map[string]string{
-			"get_reservation": freed, "extend": freed, "change": freed, "release": freed, "cancel": freed, "exchange": freed,
-			"confirm":    forgotten + "Its units were released. Create a new reservation, or refund the payment.",
-			"ship":       forgotten + "If it was sold before the cluster was upgraded to format version 4, report the shipment with POST /v1/skus/SKU/ship on the admin port.",
-			"return":     forgotten + "If it was sold before the cluster was upgraded to format version 4, retry with its lines, an Idempotency-Key, and its buyer_id if it had one.",
+		detailByOp: map[string]string{
+			"get_reservation": purgedDetail, "extend": purgedDetail, "change": purgedDetail, "release": purgedDetail, "cancel": purgedDetail, "exchange": purgedDetail,
+			"confirm":    purgedDetailPrefix + "Its units were released. Create a new reservation, or refund the payment.",
+			"ship":       purgedDetailPrefix + "If it was sold before the cluster was upgraded to format version 4, report the shipment with POST /v1/skus/SKU/ship on the admin port.",
+			"return":     purgedDetailPrefix + "If it was sold before the cluster was upgraded to format version 4, retry with its lines, an Idempotency-Key, and its buyer_id if it had one.",
 			"cancel_key": "No reservation matches this key and buyer_id, or the reservation ended and was purged after the retention period. If the reserve request is still in flight, its reservation will expire automatically.",
 		},
 		Explanation: api.Explanation{
@@ -79,7 +79,7 @@ var refusals = []problem{
 	{
 		outcome: allocator.CodeReservationCanceled,
 		detail:  "Reservation {reservation} was canceled at {ended}.",
-		on: map[string]string{
+		detailByOp: map[string]string{
 			"confirm": "Cannot confirm reservation {reservation} (status: {status}): it was canceled, or all of its units were returned. Create a new reservation if the buyer still wants the units.",
 		},
 		Explanation: api.Explanation{
@@ -92,7 +92,7 @@ var refusals = []problem{
 	{
 		outcome: allocator.CodeReservationConfirmed,
 		detail:  "Reservation {reservation} was already confirmed at {ended}.",
-		on: map[string]string{
+		detailByOp: map[string]string{
 			"confirm": "Reservation {reservation} was already confirmed with different lines. Compare the lines in the reservation field with what the buyer paid for, and use /exchange to add or remove units.",
 		},
 		Explanation: api.Explanation{
@@ -115,7 +115,7 @@ var refusals = []problem{
 	{
 		outcome: allocator.CodeReservationNotConfirmed,
 		detail:  "Reservation {reservation} is {status}, and only a confirmed reservation can be shipped or returned.",
-		on: map[string]string{
+		detailByOp: map[string]string{
 			"exchange": "Reservation {reservation} is {status}, and only a confirmed reservation can be exchanged. To modify an open reservation, use /change.",
 		},
 		Explanation: api.Explanation{
@@ -126,29 +126,29 @@ var refusals = []problem{
 		},
 	},
 	{
-		outcome:  allocator.CodeReturnPeriodOver,
-		detail:   "Reservation {reservation} is past its return window.",
-		fallback: "The reservation is past its return window.",
-		on: map[string]string{
+		outcome:        allocator.CodeReturnPeriodOver,
+		detail:         "Reservation {reservation} is past its return window.",
+		fallbackDetail: "The reservation is past its return window.",
+		detailByOp: map[string]string{
 			"ship": "The reservation is past its return window, and its lines were purged. Retry with the shipped lines and an Idempotency-Key, or mark all older sales as shipped with POST /v1/skus/SKU/ship on the admin port.",
 		},
 		advice: map[string]string{
 			anyOp:      "Look up the order in your own records.",
-			"return":   restockLate,
+			"return":   restockInsteadAdvice,
 			"exchange": "Create a new reservation for the replacement units.",
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusGone,
 			Title:  "Return window ended",
 			What:   "Units can be returned only during the return window (--returns-for, 60 days by default). The window starts at the last shipment, or at confirmation if no shipment was reported. For a backorder that has not shipped, it starts when the last unit arrives.",
-			Do:     restockLate,
+			Do:     restockInsteadAdvice,
 		},
 	},
 	{
-		outcome: allocator.CodeLinesExceedReservation,
-		field:   "/lines",
-		detail:  "The request lists {requested} of SKU {sku}, but the reservation has only {available}.",
-		on: map[string]string{
+		outcome:      allocator.CodeLinesExceedReservation,
+		fieldPointer: "/lines",
+		detail:       "The request lists {requested} of SKU {sku}, but the reservation has only {available}.",
+		detailByOp: map[string]string{
 			"exchange": "instead_of lists {requested} of SKU {sku}, but the reservation has only {available} unshipped. Use the SKUs listed in the reservation's lines, and retry with a new Idempotency-Key.",
 			"ship":     "The request lists {requested} of SKU {sku}, but only {available} can still be shipped. Read the reservation, and correct the lines.",
 			"return":   "The request lists {requested} of SKU {sku}, but only {available} can be returned. If you have not reported their shipment yet, report it first and then retry.",
@@ -161,9 +161,9 @@ var refusals = []problem{
 		},
 	},
 	{
-		outcome: allocator.CodeFromRequired,
-		field:   "/from",
-		detail:  "The reservation has both shipped and unshipped units of SKU {sku}, so the return is ambiguous.",
+		outcome:      allocator.CodeFromRequired,
+		fieldPointer: "/from",
+		detail:       "The reservation has both shipped and unshipped units of SKU {sku}, so the return is ambiguous.",
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "Return source required",
@@ -202,10 +202,10 @@ var refusals = []problem{
 		},
 	},
 	{
-		outcome:  allocator.CodeReservationExpired,
-		detail:   "Reservation {reservation} expired at {expires}.",
-		fallback: "The reservation expired, and its units were released.",
-		on: map[string]string{
+		outcome:        allocator.CodeReservationExpired,
+		detail:         "Reservation {reservation} expired at {expires}.",
+		fallbackDetail: "The reservation expired, and its units were released.",
+		detailByOp: map[string]string{
 			"confirm": "Reservation {reservation} expired at {expires}, and SKU {sku} no longer has enough stock: {requested} needed, {available} available. Create a new reservation if the buyer still wants the units.",
 		},
 		advice: map[string]string{
@@ -223,7 +223,7 @@ var refusals = []problem{
 	{
 		outcome: allocator.CodeSKUNotFound,
 		detail:  "SKU {sku} does not exist.",
-		on: map[string]string{
+		detailByOp: map[string]string{
 			"put_sku": "SKU {sku} does not exist. To create it, set on_hand or components.",
 		},
 		advice: map[string]string{
@@ -239,12 +239,12 @@ var refusals = []problem{
 	{
 		outcome: allocator.CodePreconditionFailed,
 		detail:  "SKU {sku} has changed since you read it, or already exists.",
-		on: map[string]string{
+		detailByOp: map[string]string{
 			"change":      "Reservation {reservation} has changed since you read it. Read it again, and retry with the new ETag and a new Idempotency-Key.",
 			"confirm":     "Reservation {reservation} has changed since you read it, and was not confirmed. Read it again and compare it with what the buyer paid for. Use /change if they differ.",
-			"put_sku":     skuChanged + NewKeyAdvice,
-			"patch_sku":   skuChanged,
-			"delete_sku":  skuChanged,
+			"put_sku":     skuChangedDetail + NewKeyAdvice,
+			"patch_sku":   skuChangedDetail,
+			"delete_sku":  skuChangedDetail,
 			"import_skus": "SKU {sku} was changed by another request during the import. Import the file again.",
 		},
 		Explanation: api.Explanation{
@@ -255,9 +255,9 @@ var refusals = []problem{
 		},
 	},
 	{
-		outcome: allocator.CodeBookedTooHigh,
-		field:   "/booked",
-		detail:  "booked is {requested}, but the book inventory of SKU {sku} never exceeded {limit}.",
+		outcome:      allocator.CodeBookedTooHigh,
+		fieldPointer: "/booked",
+		detail:       "booked is {requested}, but the book inventory of SKU {sku} never exceeded {limit}.",
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "Book inventory too high",
@@ -278,7 +278,7 @@ var refusals = []problem{
 	{
 		outcome: allocator.CodeSKUExists,
 		detail:  "SKU {sku} already exists, and on_hand can be set only when a SKU is created.",
-		on: map[string]string{
+		detailByOp: map[string]string{
 			"import_skus": "SKU {sku} already exists and was not changed. Import with existing=policy to update its policy, existing=count to record an inventory count, or existing=policy,count for both.",
 		},
 		Explanation: api.Explanation{
@@ -301,7 +301,7 @@ var refusals = []problem{
 	{
 		outcome: allocator.CodeTokenRequired,
 		detail:  "SKU {sku} must be reserved on its own, with an unexpired purchase token for this SKU and buyer as the Idempotency-Key.",
-		on: map[string]string{
+		detailByOp: map[string]string{
 			"change":   "SKU {sku} requires a purchase token, so it cannot be added to an existing reservation. Create a separate reservation for it.",
 			"exchange": "SKU {sku} requires a purchase token, so it cannot be added in an exchange. Create a separate reservation for it.",
 		},
@@ -313,10 +313,10 @@ var refusals = []problem{
 		},
 	},
 	{
-		outcome: allocator.CodeBuyerRequired,
-		field:   "/buyer_id",
-		detail:  "SKU {sku} can be reserved only with a buyer_id.",
-		on: map[string]string{
+		outcome:      allocator.CodeBuyerRequired,
+		fieldPointer: "/buyer_id",
+		detail:       "SKU {sku} can be reserved only with a buyer_id.",
+		detailByOp: map[string]string{
 			"exchange": "SKU {sku} requires a buyer_id, but this reservation has none. Create a separate reservation for it.",
 		},
 		Explanation: api.Explanation{
@@ -329,7 +329,7 @@ var refusals = []problem{
 	{
 		outcome: allocator.CodeSKUPaused,
 		detail:  "Sales of SKU {sku} are paused.",
-		on: map[string]string{
+		detailByOp: map[string]string{
 			"confirm":  "The reservation expired, and sales of SKU {sku} are paused. Retry the same request after sales resume. It will succeed if the units are still available.",
 			"exchange": "Sales of SKU {sku} were paused. After they resume, retry with a new Idempotency-Key.",
 			"change":   "Sales of SKU {sku} were paused. After they resume, retry with a new Idempotency-Key.",
@@ -354,8 +354,8 @@ var refusals = []problem{
 	{
 		outcome: allocator.CodeQuantityLimitExceeded,
 		detail:  "SKU {sku} can have at most {limit} units in total. It has room for {available} more, but the request adds {requested}.",
-		on: map[string]string{
-			"reserve": overQuantity, "join_waitlist": overQuantity, "change": overQuantity, "exchange": overQuantity,
+		detailByOp: map[string]string{
+			"reserve": overQuantityDetail, "join_waitlist": overQuantityDetail, "change": overQuantityDetail, "exchange": overQuantityDetail,
 		},
 		advice: map[string]string{anyOp: "Use a smaller quantity."},
 		Explanation: api.Explanation{
@@ -366,10 +366,10 @@ var refusals = []problem{
 		},
 	},
 	{
-		outcome: allocator.CodeTTLLimitExceeded,
-		field:   "/ttl_seconds",
-		detail:  "SKU {sku} allows a TTL of at most {limit} seconds, but the request is for {requested}.",
-		on: map[string]string{
+		outcome:      allocator.CodeTTLLimitExceeded,
+		fieldPointer: "/ttl_seconds",
+		detail:       "SKU {sku} allows a TTL of at most {limit} seconds, but the request is for {requested}.",
+		detailByOp: map[string]string{
 			"change": "SKU {sku} allows a TTL of at most {limit} seconds, but the reservation would last another {requested} seconds. Request a shorter TTL, or create a separate reservation for this SKU.",
 		},
 		Explanation: api.Explanation{
@@ -382,7 +382,7 @@ var refusals = []problem{
 	{
 		outcome: allocator.CodeBuyerLimitExceeded,
 		detail:  "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. This buyer can reserve {available} more, but the request is for {requested}.",
-		on: map[string]string{
+		detailByOp: map[string]string{
 			"exchange": "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. The exchange needs {requested} more, but the limit allows {available}. The reservation is unchanged.",
 			"change":   "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. The change needs {requested} more, but the limit allows {available}. The reservation is unchanged. Request fewer units or cancel the buyer's other reservations, and retry with a new Idempotency-Key.",
 			"confirm":  "The reservation expired, and confirming it now would exceed the per-buyer limit of {limit} for SKU {sku}. It needs {requested}, but this buyer can get only {available} more.",
@@ -417,8 +417,8 @@ var refusals = []problem{
 	{
 		outcome: allocator.CodeSKUComposed,
 		detail:  "SKU {sku} is a bundle and has no stock of its own.",
-		on: map[string]string{
-			"put_sku": kindStays, "patch_sku": kindStays,
+		detailByOp: map[string]string{
+			"put_sku": bundleConversionDetail, "patch_sku": bundleConversionDetail,
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
@@ -430,7 +430,7 @@ var refusals = []problem{
 	{
 		outcome: allocator.CodeInsufficientStock,
 		detail:  "Not enough stock of SKU {sku}: {requested} requested, {available} available.",
-		on: map[string]string{
+		detailByOp: map[string]string{
 			"exchange": "Not enough stock of SKU {sku} for the exchange: {requested} needed, {available} available. The reservation is unchanged. To try again later, use a new Idempotency-Key.",
 			"change":   "Not enough stock of SKU {sku} for the change: {requested} more needed, {available} available. The reservation is unchanged. To try again later, use a new Idempotency-Key.",
 		},
@@ -445,14 +445,14 @@ var refusals = []problem{
 	{
 		outcome: allocator.CodeBelowReserved,
 		detail:  "Not enough available units of SKU {sku}: {requested} needed, {available} available. Reserved and committed units cannot be taken.",
-		on: map[string]string{
+		detailByOp: map[string]string{
 			"delete_sku": "Cannot delete SKU {sku}: it still has reserved or committed units ({requested}). Release the open reservations or wait until they end, restock or return any pre-orders, and report all shipments, for example with POST /v1/skus/{sku}/ship on the admin port.",
 		},
 		advice: map[string]string{
 			anyOp:     "Use a smaller quantity, or pause the SKU and wait until its open reservations end.",
 			"adjust":  "Remove fewer units, or pause the SKU, wait until its open reservations end, and retry with the same Idempotency-Key.",
 			"move":    "Move fewer units, or wait until more are available and retry with a new Idempotency-Key.",
-			"put_sku": lowerSafety + NewKeyAdvice, "patch_sku": lowerSafety,
+			"put_sku": lowerSafetyStockAdvice + NewKeyAdvice, "patch_sku": lowerSafetyStockAdvice,
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,

@@ -19,26 +19,26 @@ import (
 // shards, by real levels: the whole handler, and the same over loopback beside a
 // handler that does nothing. The ratio of the last two is what counts.
 func BenchmarkEdgeRefusal(b *testing.B) {
-	data := edgeHandler(b)
-	b.Run("handler", func(b *testing.B) { hammer(b, data, "/v1/reservations", oneDemo) })
-	b.Run("wire", func(b *testing.B) { overLoopback(b, data, http.StatusConflict) })
-	b.Run("nothing", func(b *testing.B) { overLoopback(b, http.HandlerFunc(doNothing), http.StatusConflict) })
+	data := newSoldOutHandler(b)
+	b.Run("handler", func(b *testing.B) { benchmarkRequest(b, data, "/v1/reservations", reserveOneDemo) })
+	b.Run("wire", func(b *testing.B) { benchmarkOverLoopback(b, data, http.StatusConflict) })
+	b.Run("nothing", func(b *testing.B) { benchmarkOverLoopback(b, http.HandlerFunc(serveBaseline), http.StatusConflict) })
 }
 
-// doNothing reads the request and answers with as many bytes as a refusal has.
-func doNothing(w http.ResponseWriter, r *http.Request) {
+// serveBaseline reads the request and answers with as many bytes as a refusal has.
+func serveBaseline(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(io.Discard, r.Body)
 	w.Header().Set(headerContentType, jsonType)
 	w.WriteHeader(http.StatusConflict)
-	_, _ = io.WriteString(w, nothing)
+	_, _ = io.WriteString(w, baselineBody)
 }
 
-var nothing = strings.Repeat("x", 320)
+var baselineBody = strings.Repeat("x", 320)
 
-// overLoopback sends reservations to a handler over real connections, and reports
+// benchmarkOverLoopback sends reservations to a handler over real connections, and reports
 // which part of the answers was another than wanted: on a machine that is short
 // of time levels get too old to refuse by, and the shard would be asked.
-func overLoopback(b *testing.B, h http.Handler, want int) {
+func benchmarkOverLoopback(b *testing.B, h http.Handler, want int) {
 	server := httptest.NewServer(h)
 	defer server.Close()
 	b.SetParallelism(32)
@@ -47,7 +47,7 @@ func overLoopback(b *testing.B, h http.Handler, want int) {
 	var others atomic.Int64
 	b.RunParallel(func(p *testing.PB) {
 		for p.Next() {
-			resp, err := client.Post(server.URL+"/v1/reservations", jsonType, strings.NewReader(oneDemo))
+			resp, err := client.Post(server.URL+"/v1/reservations", jsonType, strings.NewReader(reserveOneDemo))
 			if err != nil {
 				b.Error(err)
 				return
@@ -62,12 +62,12 @@ func overLoopback(b *testing.B, h http.Handler, want int) {
 	b.ReportMetric(float64(others.Load())/float64(b.N), "others/op")
 }
 
-// edgeHandler is the selling API over a router whose levels say that "demo" is
+// newSoldOutHandler is the selling API over a router whose levels say that "demo" is
 // sold out. No shard can be asked: every answer but a refusal would be a 503.
-func edgeHandler(b *testing.B) http.Handler {
+func newSoldOutHandler(b *testing.B) http.Handler {
 	known := make(chan struct{}, 1)
 	var table *levels.Table
-	data := before(b, soldOutNode{}, soldOutShards, func(directory *shardrpc.Directory) *levels.Table {
+	data := newBenchmarkHandler(b, soldOutNode{}, soldOutShards, func(directory *shardrpc.Directory) *levels.Table {
 		table = levels.NewTable(levels.Config{Directory: directory, Changed: func([]allocator.SKU) {
 			select {
 			case known <- struct{}{}:

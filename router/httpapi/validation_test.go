@@ -12,105 +12,105 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// badRow is a request that must be answered 400: where lists the places of the
+// invalidRequestCase is a request that must be answered 400: where lists the places of the
 // faults, as pointers, "header X" or "parameter x".
-type badRow struct {
-	name    string
-	body    string
-	where   []string
-	headers []string
+type invalidRequestCase struct {
+	name         string
+	body         string
+	wantErrorsAt []string
+	headers      []string
 }
 
-// TestBadReservation has a row for everything that can be wrong with the body or
+// TestInvalidReserveRequests has a row for everything that can be wrong with the body or
 // the headers of a reservation. Nothing of it may reach the router.
-func TestBadReservation(t *testing.T) {
+func TestInvalidReserveRequests(t *testing.T) {
 	long := strings.Repeat("x", 300)
 	line := `{"sku":"demo","quantity":1}`
-	rows := []badRow{
-		{name: "empty body", body: "", where: []string{""}},
-		{name: "blank body", body: "  ", where: []string{""}},
-		{name: "not JSON", body: "sku=demo", where: []string{""}},
-		{name: "an array", body: "[]", where: []string{""}},
-		{name: "null", body: "null", where: []string{""}},
-		{name: "cut off", body: `{"sku":"demo","quantity":`, where: []string{"/quantity"}},
-		{name: "cut off in a name", body: `{"sku":"demo","quan`, where: []string{""}},
-		{name: "trailing data", body: `{"sku":"demo","quantity":1}{}`, where: []string{""}},
-		{name: "trailing garbage", body: `{"sku":"demo","quantity":1} x`, where: []string{""}},
-		{name: "no comma", body: `{"sku":"demo" "quantity":1}`, where: []string{""}},
-		{name: "unknown field", body: `{"sku":"demo","quantity":1,"colour":{"a":[1]}}`, where: []string{"/colour"}},
-		{name: "unknown field in a line", body: `{"lines":[{"sku":"demo","quantity":1,"x":1}]}`, where: []string{"/lines/0/x"}},
-		{name: "other case", body: `{"SKU":"demo","quantity":1}`, where: []string{"/SKU"}},
-		{name: "key twice", body: `{"sku":"demo","quantity":1,"sku":"mug"}`, where: []string{"/sku"}},
-		{name: "key twice in a line", body: `{"lines":[{"sku":"demo","quantity":1,"quantity":2}]}`, where: []string{"/lines/0/quantity"}},
-		{name: "key twice, escaped", body: `{"sku":"demo","quantity":1,"\u0073ku":"mug"}`, where: []string{"/sku"}},
-		{name: "invalid UTF-8", body: "{\"sku\":\"demo\",\"quantity\":1,\"reference\":\"\xff\"}", where: []string{"/reference"}},
-		{name: "half a surrogate", body: `{"sku":"demo","quantity":1,"reference":"\ud800"}`, where: []string{"/reference"}},
-		{name: "byte order mark", body: "\ufeff{}", where: []string{""}},
+	rows := []invalidRequestCase{
+		{name: "empty body", body: "", wantErrorsAt: []string{""}},
+		{name: "blank body", body: "  ", wantErrorsAt: []string{""}},
+		{name: "not JSON", body: "sku=demo", wantErrorsAt: []string{""}},
+		{name: "an array", body: "[]", wantErrorsAt: []string{""}},
+		{name: "null", body: "null", wantErrorsAt: []string{""}},
+		{name: "cut off", body: `{"sku":"demo","quantity":`, wantErrorsAt: []string{"/quantity"}},
+		{name: "cut off in a name", body: `{"sku":"demo","quan`, wantErrorsAt: []string{""}},
+		{name: "trailing data", body: `{"sku":"demo","quantity":1}{}`, wantErrorsAt: []string{""}},
+		{name: "trailing garbage", body: `{"sku":"demo","quantity":1} x`, wantErrorsAt: []string{""}},
+		{name: "no comma", body: `{"sku":"demo" "quantity":1}`, wantErrorsAt: []string{""}},
+		{name: "unknown field", body: `{"sku":"demo","quantity":1,"colour":{"a":[1]}}`, wantErrorsAt: []string{"/colour"}},
+		{name: "unknown field in a line", body: `{"lines":[{"sku":"demo","quantity":1,"x":1}]}`, wantErrorsAt: []string{"/lines/0/x"}},
+		{name: "other case", body: `{"SKU":"demo","quantity":1}`, wantErrorsAt: []string{"/SKU"}},
+		{name: "key twice", body: `{"sku":"demo","quantity":1,"sku":"mug"}`, wantErrorsAt: []string{"/sku"}},
+		{name: "key twice in a line", body: `{"lines":[{"sku":"demo","quantity":1,"quantity":2}]}`, wantErrorsAt: []string{"/lines/0/quantity"}},
+		{name: "key twice, escaped", body: `{"sku":"demo","quantity":1,"\u0073ku":"mug"}`, wantErrorsAt: []string{"/sku"}},
+		{name: "invalid UTF-8", body: "{\"sku\":\"demo\",\"quantity\":1,\"reference\":\"\xff\"}", wantErrorsAt: []string{"/reference"}},
+		{name: "half a surrogate", body: `{"sku":"demo","quantity":1,"reference":"\ud800"}`, wantErrorsAt: []string{"/reference"}},
+		{name: "byte order mark", body: "\ufeff{}", wantErrorsAt: []string{""}},
 
-		{name: "sku is a number", body: `{"sku":1,"quantity":1}`, where: []string{"/sku"}},
-		{name: "sku is null", body: `{"sku":null,"quantity":1}`, where: []string{"/sku"}},
-		{name: "sku is empty", body: `{"sku":"","quantity":1}`, where: []string{"/sku"}},
-		{name: "sku ends in a space", body: `{"sku":"a ","quantity":1}`, where: []string{"/sku"}},
-		{name: "sku has an invisible character", body: `{"sku":"a\u200bb","quantity":1}`, where: []string{"/sku"}},
-		{name: "sku has a control character", body: `{"sku":"a\tb","quantity":1}`, where: []string{"/sku"}},
-		{name: "sku too long", body: `{"sku":"` + long[:129] + `","quantity":1}`, where: []string{"/sku"}},
-		{name: "sku is missing", body: `{"quantity":1}`, where: []string{"/sku"}},
-		{name: "quantity is missing", body: `{"sku":"demo"}`, where: []string{"/quantity"}},
-		{name: "quantity is a string", body: `{"sku":"demo","quantity":"1"}`, where: []string{"/quantity"}},
-		{name: "quantity is null", body: `{"sku":"demo","quantity":null}`, where: []string{"/quantity"}},
-		{name: "quantity 0", body: `{"sku":"demo","quantity":0}`, where: []string{"/quantity"}},
-		{name: "quantity below 0", body: `{"sku":"demo","quantity":-1}`, where: []string{"/quantity"}},
-		{name: "quantity too large", body: `{"sku":"demo","quantity":1000000001}`, where: []string{"/quantity"}},
-		{name: "quantity beyond 64 bits", body: `{"sku":"demo","quantity":99999999999999999999}`, where: []string{"/quantity"}},
-		{name: "quantity with a fraction", body: `{"sku":"demo","quantity":1.00000000000000000001}`, where: []string{"/quantity"}},
-		{name: "quantity with an exponent", body: `{"sku":"demo","quantity":1e-999999999}`, where: []string{"/quantity"}},
-		{name: "quantity with a leading 0", body: `{"sku":"demo","quantity":01}`, where: []string{""}},
+		{name: "sku is a number", body: `{"sku":1,"quantity":1}`, wantErrorsAt: []string{"/sku"}},
+		{name: "sku is null", body: `{"sku":null,"quantity":1}`, wantErrorsAt: []string{"/sku"}},
+		{name: "sku is empty", body: `{"sku":"","quantity":1}`, wantErrorsAt: []string{"/sku"}},
+		{name: "sku ends in a space", body: `{"sku":"a ","quantity":1}`, wantErrorsAt: []string{"/sku"}},
+		{name: "sku has an invisible character", body: `{"sku":"a\u200bb","quantity":1}`, wantErrorsAt: []string{"/sku"}},
+		{name: "sku has a control character", body: `{"sku":"a\tb","quantity":1}`, wantErrorsAt: []string{"/sku"}},
+		{name: "sku too long", body: `{"sku":"` + long[:129] + `","quantity":1}`, wantErrorsAt: []string{"/sku"}},
+		{name: "sku is missing", body: `{"quantity":1}`, wantErrorsAt: []string{"/sku"}},
+		{name: "quantity is missing", body: `{"sku":"demo"}`, wantErrorsAt: []string{"/quantity"}},
+		{name: "quantity is a string", body: `{"sku":"demo","quantity":"1"}`, wantErrorsAt: []string{"/quantity"}},
+		{name: "quantity is null", body: `{"sku":"demo","quantity":null}`, wantErrorsAt: []string{"/quantity"}},
+		{name: "quantity 0", body: `{"sku":"demo","quantity":0}`, wantErrorsAt: []string{"/quantity"}},
+		{name: "quantity below 0", body: `{"sku":"demo","quantity":-1}`, wantErrorsAt: []string{"/quantity"}},
+		{name: "quantity too large", body: `{"sku":"demo","quantity":1000000001}`, wantErrorsAt: []string{"/quantity"}},
+		{name: "quantity beyond 64 bits", body: `{"sku":"demo","quantity":99999999999999999999}`, wantErrorsAt: []string{"/quantity"}},
+		{name: "quantity with a fraction", body: `{"sku":"demo","quantity":1.00000000000000000001}`, wantErrorsAt: []string{"/quantity"}},
+		{name: "quantity with an exponent", body: `{"sku":"demo","quantity":1e-999999999}`, wantErrorsAt: []string{"/quantity"}},
+		{name: "quantity with a leading 0", body: `{"sku":"demo","quantity":01}`, wantErrorsAt: []string{""}},
 
-		{name: "nothing", body: `{}`, where: []string{""}},
-		{name: "both forms", body: `{"sku":"demo","quantity":1,"lines":[` + line + `]}`, where: []string{"/lines"}},
-		{name: "half of both forms", body: `{"sku":"demo","lines":[` + line + `]}`, where: []string{"/lines"}},
-		{name: "no lines", body: `{"lines":[]}`, where: []string{"/lines"}},
-		{name: "33 lines", body: `{"lines":[` + strings.Repeat(line+",", 32) + line + `]}`, where: []string{"/lines"}},
-		{name: "lines is an object", body: `{"lines":` + line + `}`, where: []string{"/lines"}},
-		{name: "a line is a number", body: `{"lines":[7]}`, where: []string{"/lines/0"}},
-		{name: "a line lacks its parts", body: `{"lines":[{}]}`, where: []string{"/lines/0/quantity"}},
-		{name: "a line lacks its SKU", body: `{"lines":[{"quantity":1}]}`, where: []string{"/lines/0/sku"}},
-		{name: "a line has two ways to name SKUs", body: `{"lines":[{"sku":"a","any_of":["b"],"quantity":1}]}`, where: []string{"/lines/0/any_of"}},
-		{name: "none of no SKUs", body: `{"lines":[{"any_of":[],"quantity":1}]}`, where: []string{"/lines/0/any_of"}},
+		{name: "nothing", body: `{}`, wantErrorsAt: []string{""}},
+		{name: "both forms", body: `{"sku":"demo","quantity":1,"lines":[` + line + `]}`, wantErrorsAt: []string{"/lines"}},
+		{name: "half of both forms", body: `{"sku":"demo","lines":[` + line + `]}`, wantErrorsAt: []string{"/lines"}},
+		{name: "no lines", body: `{"lines":[]}`, wantErrorsAt: []string{"/lines"}},
+		{name: "33 lines", body: `{"lines":[` + strings.Repeat(line+",", 32) + line + `]}`, wantErrorsAt: []string{"/lines"}},
+		{name: "lines is an object", body: `{"lines":` + line + `}`, wantErrorsAt: []string{"/lines"}},
+		{name: "a line is a number", body: `{"lines":[7]}`, wantErrorsAt: []string{"/lines/0"}},
+		{name: "a line lacks its parts", body: `{"lines":[{}]}`, wantErrorsAt: []string{"/lines/0/quantity"}},
+		{name: "a line lacks its SKU", body: `{"lines":[{"quantity":1}]}`, wantErrorsAt: []string{"/lines/0/sku"}},
+		{name: "a line has two ways to name SKUs", body: `{"lines":[{"sku":"a","any_of":["b"],"quantity":1}]}`, wantErrorsAt: []string{"/lines/0/any_of"}},
+		{name: "none of no SKUs", body: `{"lines":[{"any_of":[],"quantity":1}]}`, wantErrorsAt: []string{"/lines/0/any_of"}},
 		{name: "several lines are wrong", body: `{"lines":[` + line + `,{"sku":"","quantity":-1},{"sku":"demo"}]}`,
-			where: []string{"/lines/1/sku", "/lines/1/quantity", "/lines/2/quantity"}},
+			wantErrorsAt: []string{"/lines/1/sku", "/lines/1/quantity", "/lines/2/quantity"}},
 
-		{name: "ttl 0", body: `{"sku":"demo","quantity":1,"ttl_seconds":0}`, where: []string{"/ttl_seconds"}},
-		{name: "ttl too long", body: `{"sku":"demo","quantity":1,"ttl_seconds":2592001}`, where: []string{"/ttl_seconds"}},
-		{name: "ttl is text", body: `{"sku":"demo","quantity":1,"ttl_seconds":"1h"}`, where: []string{"/ttl_seconds"}},
-		{name: "buyer_id is empty", body: `{"sku":"demo","quantity":1,"buyer_id":""}`, where: []string{"/buyer_id"}},
-		{name: "buyer_id too long", body: `{"sku":"demo","quantity":1,"buyer_id":"` + long[:129] + `"}`, where: []string{"/buyer_id"}},
-		{name: "buyer_id is an object", body: `{"sku":"demo","quantity":1,"buyer_id":{}}`, where: []string{"/buyer_id"}},
-		{name: "reference too long", body: `{"sku":"demo","quantity":1,"reference":"` + long[:256] + `"}`, where: []string{"/reference"}},
-		{name: "waiting longer than allowed", body: `{"sku":"demo","quantity":1,"wait_ms":30001}`, where: []string{"/wait_ms"}},
-		{name: "waiting backwards", body: `{"sku":"demo","quantity":1,"wait_ms":-1}`, where: []string{"/wait_ms"}},
-		{name: "key in the body", body: `{"sku":"demo","quantity":1,"idempotency_key":"k"}`, where: []string{"/idempotency_key"}},
+		{name: "ttl 0", body: `{"sku":"demo","quantity":1,"ttl_seconds":0}`, wantErrorsAt: []string{"/ttl_seconds"}},
+		{name: "ttl too long", body: `{"sku":"demo","quantity":1,"ttl_seconds":2592001}`, wantErrorsAt: []string{"/ttl_seconds"}},
+		{name: "ttl is text", body: `{"sku":"demo","quantity":1,"ttl_seconds":"1h"}`, wantErrorsAt: []string{"/ttl_seconds"}},
+		{name: "buyer_id is empty", body: `{"sku":"demo","quantity":1,"buyer_id":""}`, wantErrorsAt: []string{"/buyer_id"}},
+		{name: "buyer_id too long", body: `{"sku":"demo","quantity":1,"buyer_id":"` + long[:129] + `"}`, wantErrorsAt: []string{"/buyer_id"}},
+		{name: "buyer_id is an object", body: `{"sku":"demo","quantity":1,"buyer_id":{}}`, wantErrorsAt: []string{"/buyer_id"}},
+		{name: "reference too long", body: `{"sku":"demo","quantity":1,"reference":"` + long[:256] + `"}`, wantErrorsAt: []string{"/reference"}},
+		{name: "waiting longer than allowed", body: `{"sku":"demo","quantity":1,"wait_ms":30001}`, wantErrorsAt: []string{"/wait_ms"}},
+		{name: "waiting backwards", body: `{"sku":"demo","quantity":1,"wait_ms":-1}`, wantErrorsAt: []string{"/wait_ms"}},
+		{name: "key in the body", body: `{"sku":"demo","quantity":1,"idempotency_key":"k"}`, wantErrorsAt: []string{"/idempotency_key"}},
 		{name: "all at once", body: `{"quantity":0,"buyer_id":1,"foo":[],"ttl_seconds":-1}`, headers: []string{"X-Timeout-Ms: 0"},
-			where: []string{"header X-Timeout-Ms", "/quantity", "/buyer_id", "/foo", "/ttl_seconds"}},
+			wantErrorsAt: []string{"header X-Timeout-Ms", "/quantity", "/buyer_id", "/foo", "/ttl_seconds"}},
 
-		{name: "no content type", body: `{"sku":"demo","quantity":1}`, headers: []string{"Content-Type: "}, where: []string{"header Content-Type"}},
-		{name: "a form", body: `{"sku":"demo","quantity":1}`, headers: []string{"Content-Type: application/x-www-form-urlencoded"}, where: []string{"header Content-Type"}},
-		{name: "another charset", body: `{"sku":"demo","quantity":1}`, headers: []string{"Content-Type: application/json; charset=latin1"}, where: []string{"header Content-Type"}},
-		{name: "a broken type", body: `{"sku":"demo","quantity":1}`, headers: []string{"Content-Type: json;;"}, where: []string{"header Content-Type"}},
-		{name: "a content coding", body: `{"sku":"demo","quantity":1}`, headers: []string{"Content-Encoding: gzip"}, where: []string{"header Content-Encoding"}},
+		{name: "no content type", body: `{"sku":"demo","quantity":1}`, headers: []string{"Content-Type: "}, wantErrorsAt: []string{"header Content-Type"}},
+		{name: "a form", body: `{"sku":"demo","quantity":1}`, headers: []string{"Content-Type: application/x-www-form-urlencoded"}, wantErrorsAt: []string{"header Content-Type"}},
+		{name: "another charset", body: `{"sku":"demo","quantity":1}`, headers: []string{"Content-Type: application/json; charset=latin1"}, wantErrorsAt: []string{"header Content-Type"}},
+		{name: "a broken type", body: `{"sku":"demo","quantity":1}`, headers: []string{"Content-Type: json;;"}, wantErrorsAt: []string{"header Content-Type"}},
+		{name: "a content coding", body: `{"sku":"demo","quantity":1}`, headers: []string{"Content-Encoding: gzip"}, wantErrorsAt: []string{"header Content-Encoding"}},
 	}
 	for _, key := range []string{"", " ", "a b", "é", `"open`, `"`, `""`, `"a"b"`, `"a\b"`, `"a\`, `"a b"`, "x\x7f", long[:129], `"` + long[:129] + `"`} {
-		rows = append(rows, badRow{name: "key " + key, body: line, headers: []string{"Idempotency-Key: " + key}, where: []string{"header Idempotency-Key"}})
+		rows = append(rows, invalidRequestCase{name: "key " + key, body: line, headers: []string{"Idempotency-Key: " + key}, wantErrorsAt: []string{"header Idempotency-Key"}})
 	}
-	rows = append(rows, badRow{name: "two keys", body: line, headers: []string{"Idempotency-Key: a", "Idempotency-Key: b"}, where: []string{"header Idempotency-Key"}})
+	rows = append(rows, invalidRequestCase{name: "two keys", body: line, headers: []string{"Idempotency-Key: a", "Idempotency-Key: b"}, wantErrorsAt: []string{"header Idempotency-Key"}})
 	for _, ms := range []string{"", "0", "-1", "30001", "1.5", "1e3", "+5", "2s", "99999999999999999999"} {
-		rows = append(rows, badRow{name: "timeout " + ms, body: line, headers: []string{"X-Timeout-Ms: " + ms}, where: []string{"header X-Timeout-Ms"}})
+		rows = append(rows, invalidRequestCase{name: "timeout " + ms, body: line, headers: []string{"X-Timeout-Ms: " + ms}, wantErrorsAt: []string{"header X-Timeout-Ms"}})
 	}
-	checkBadRows(t, "POST", "/v1/reservations", rows)
+	checkInvalidRequests(t, "POST", "/v1/reservations", rows)
 }
 
-// checkBadRows sends each row and checks the places of its faults.
-func checkBadRows(t *testing.T, method, path string, rows []badRow) {
+// checkInvalidRequests sends each row and checks the places of its faults.
+func checkInvalidRequests(t *testing.T, method, path string, rows []invalidRequestCase) {
 	t.Helper()
 	for _, row := range rows {
 		t.Run(row.name, func(t *testing.T) {
@@ -127,25 +127,25 @@ func checkBadRows(t *testing.T, method, path string, rows []badRow) {
 				name, value, _ := strings.Cut(header, ": ")
 				r.Header[http.CanonicalHeaderKey(name)] = append(r.Header[http.CanonicalHeaderKey(name)], value)
 			}
-			h.checkBad(r, row.where)
+			h.checkInvalidRequest(r, row.wantErrorsAt)
 		})
 	}
 }
 
-// checkBad sends a request that is answered 400 and reaches nothing.
-func (h *harness) checkBad(r *http.Request, where []string) {
+// checkInvalidRequest sends a request that is answered 400 and reaches nothing.
+func (h *harness) checkInvalidRequest(r *http.Request, where []string) {
 	h.t.Helper()
-	p := h.send(r).problem(http.StatusBadRequest, problems.Invalid)
-	if got := places(h.t, p.Errors); !slices.Equal(got, where) {
+	p := h.send(r).wantProblem(http.StatusBadRequest, problems.Invalid)
+	if got := errorLocations(h.t, p.Errors); !slices.Equal(got, where) {
 		h.t.Errorf("faults at %q, want %q: %s", got, where, p.Detail)
 	}
-	if n := h.asked() - 2; p.Retryable || n != 0 {
+	if n := h.shardRequestCount() - 2; p.Retryable || n != 0 {
 		h.t.Errorf("retryable %v, the shards were asked %d times", p.Retryable, n)
 	}
 }
 
-// places names where the faults are.
-func places(t testing.TB, errs []api.FieldError) (all []string) {
+// errorLocations names where the faults are.
+func errorLocations(t testing.TB, errs []api.FieldError) (all []string) {
 	t.Helper()
 	for _, e := range errs {
 		if e.Detail == "" || strings.HasSuffix(e.Detail, ".") {
@@ -163,13 +163,13 @@ func places(t testing.TB, errs []api.FieldError) (all []string) {
 	return all
 }
 
-// anID is a well-formed id of a reservation that does not exist.
-var anID = someMark.Format(allocator.ReservationID{Shard: 2, Seq: 99})
+// unknownReservationID is a well-formed id of a reservation that does not exist.
+var unknownReservationID = testIDCodec.Format(allocator.ReservationID{Shard: 2, Seq: 99})
 
-// TestBadRequests has rows for the other endpoints.
-func TestBadRequests(t *testing.T) {
-	at := "/v1/reservations/" + anID
-	id := `"id":"` + anID + `"`
+// TestInvalidRequestsToOtherEndpoints has rows for the other endpoints.
+func TestInvalidRequestsToOtherEndpoints(t *testing.T) {
+	at := "/v1/reservations/" + unknownReservationID
+	id := `"id":"` + unknownReservationID + `"`
 	for _, row := range []struct {
 		name, method, path, body string
 		where                    []string
@@ -257,11 +257,11 @@ func TestBadRequests(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			h := newHarness(t)
-			p := h.do(row.method, row.path, row.body, row.headers...).problem(http.StatusBadRequest, problems.Invalid)
-			if got := places(t, p.Errors); !slices.Equal(got, row.where) {
+			p := h.do(row.method, row.path, row.body, row.headers...).wantProblem(http.StatusBadRequest, problems.Invalid)
+			if got := errorLocations(t, p.Errors); !slices.Equal(got, row.where) {
 				t.Errorf("faults at %q, want %q: %s", got, row.where, p.Detail)
 			}
-			if h.asked() != 2 {
+			if h.shardRequestCount() != 2 {
 				t.Error("the request reached a shard")
 			}
 		})

@@ -1,0 +1,133 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+
+	"stockade/allocator"
+	"stockade/raftfsm/format"
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/history"
+	"stockade/shard/shardrpc"
+)
+
+// historyNode is a node that keeps a history.
+type historyNode struct {
+	shardrpc.Node
+	*history.Store
+}
+
+func (k historyNode) History(ctx context.Context, question []byte) ([]byte, error) {
+	return k.Answer(ctx, question)
+}
+
+// enableAuditLog has the harness keep a diary. written waits until what was done is in it.
+func (h *harness) enableAuditLog() (flush func()) {
+	store, err := history.OpenStore(h.t.TempDir(), h.admin.(*portHandler).Log)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	h.t.Cleanup(func() { _ = store.Close() })
+	r := history.NewRecorder(history.Config{Nodes: func() map[shardrpc.NodeID]shardrpc.Node {
+		return map[shardrpc.NodeID]shardrpc.Node{"n1": historyNode{Store: store}}
+	}})
+	h.admin.(*portHandler).History = r
+	stop := make(chan struct{})
+	close(stop)
+	return func() { r.Run(stop) }
+}
+
+// TestAuditLogHasOnlyChanges has what was changed, and not what was only looked at, tried or refused. Its pages have each note once.
+func TestAuditLogHasOnlyChanges(t *testing.T) {
+	h := newHarness(t)
+	flushAuditLog := h.enableAuditLog()
+	h.do("POST", "/v1/skus/demo/pause", "", "Request-Id: 1").wantStatus(http.StatusOK) // by which those of the same millisecond are in order
+	h.do("POST", "/v1/skus/demo/pause", "").wantStatus(http.StatusOK)                  // it was
+	h.do("GET", "/v1/cluster/tokens", "").wantStatus(http.StatusOK)
+	h.do("POST", "/v1/skus/import?dry_run=1", "sku,on_hand\nhat,5\n").wantStatus(http.StatusOK)
+	h.do("POST", "/v1/skus/import", "sku,on_hand\ndemo,5\n").wantStatus(http.StatusOK) // it exists, so this changes nothing
+	h.do("POST", "/v1/skus/none/resume", "").wantStatus(http.StatusNotFound)
+	h.injectedErr = &router.Unavailable{Shard: 1}
+	h.do("POST", "/v1/skus/demo/resume", "")
+	h.injectedErr = nil
+	h.do("POST", "/v1/skus/demo/resume", "", "Request-Id: 2").wantStatus(http.StatusOK)
+
+	flushAuditLog()
+	var ops []string
+	for cursor := ""; len(ops) < 9; {
+		var page api.Notes
+		h.do("GET", "/v1/diary?limit=1"+cursor, "").wantStatus(http.StatusOK).decode(&page)
+		for _, n := range page.Data {
+			ops = append(ops, n.Operation+" "+n.Target["sku"])
+		}
+		if page.NextCursor == nil {
+			break
+		}
+		cursor = "&cursor=" + *page.NextCursor
+	}
+	if !slices.Equal(ops, []string{"resume demo", "pause demo"}) {
+		t.Errorf("the diary has %q", ops)
+	}
+	h.do("GET", "/v1/diary?cursor=x", "").wantStatus(http.StatusBadRequest)
+}
+
+// TestAuditLogWithUnknownOutcomes: a change that timed out is told once, however often it was tried, and as one that may not have been
+// done. What it came to follows.
+func TestAuditLogWithUnknownOutcomes(t *testing.T) {
+	h := newHarness(t)
+	flushAuditLog := h.enableAuditLog()
+	request := 0
+	restock := func(key string, err error) {
+		h.injectedErr = err
+		request++
+		h.do("POST", "/v1/skus/demo/restock", `{"quantity":7}`, "Idempotency-Key: "+key, fmt.Sprint("Request-Id: ", request))
+	}
+	for _, key := range []string{"a", "a", "b", "a", "b"} {
+		restock(key, &router.UnknownOutcome{Shard: 1})
+	}
+	restock("a", &router.Refusal{Code: allocator.CodeQuantityLimitExceeded})
+	restock("b", nil)
+	flushAuditLog()
+	var page api.Notes
+	h.do("GET", "/v1/diary", "").wantStatus(http.StatusOK).decode(&page)
+	got := ""
+	for _, n := range page.Data {
+		got += fmt.Sprintf("%s %v, ", n.RequestID, n.Unknown)
+	}
+	if got != "7 false, 3 true, 1 true, " {
+		t.Errorf("the diary has %s", got)
+	}
+}
+
+// TestAuditLogFilteredBySKU has all that was done to a SKU, also to many at once or by a move from another one.
+func TestAuditLogFilteredBySKU(t *testing.T) {
+	h := newHarness(t)
+	h.members.cluster.Format = format.Newest
+	flushAuditLog := h.enableAuditLog()
+	many := "sku,on_hand\n"
+	for i := range maxLoggedSKUs + 1 {
+		many += fmt.Sprintf("s%03d,1\n", i)
+	}
+	for i, r := range [][2]string{
+		{"/v1/skus/import", "sku,on_hand\nhat,5\ncup,5\n"}, {"/v1/counts/batch", `{"counts":[{"sku":"hat","idempotency_key":"k","counted":4,"booked":5}]}`},
+		{"/v1/skus/demo/move", `{"to_sku":"hat","quantity":2}`}, {"/v1/skus/import", many},
+	} {
+		h.do("POST", r[0], r[1], fmt.Sprint("Request-Id: ", i)).wantStatus(http.StatusOK)
+	}
+	flushAuditLog()
+	for sku, want := range map[string]string{"hat": "3210", "cup": "30", "demo": "32", "s000": "3"} {
+		var page api.Notes
+		h.do("GET", "/v1/diary?sku="+sku, "").wantStatus(http.StatusOK).decode(&page)
+		got := ""
+		for _, n := range page.Data {
+			got += n.RequestID
+		}
+		if got != want {
+			t.Errorf("%s: %s, want %s", sku, got, want)
+		}
+	}
+}

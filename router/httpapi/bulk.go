@@ -1,0 +1,183 @@
+package httpapi
+
+import (
+	"context"
+	"crypto/rand"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"stockade/allocator"
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/httpapi/bulk"
+	"stockade/router/httpapi/input"
+)
+
+// What is done to many SKUs, or to all.
+
+// bulkAuditDetail is what the log and the diary say of it.
+type bulkAuditDetail struct {
+	ID     string `json:"id,omitempty"`   // to undo it with
+	Undone string `json:"undo,omitempty"` // the id of what was taken back
+	bulk.Action
+	Changed int `json:"changed"`
+	Refused int `json:"refused,omitzero"`
+	changedSKUs
+}
+
+// changeSKUsInBulk is POST /v1/bulk.
+func changeSKUsInBulk(c *call, body *api.BulkRequest) error {
+	if err := c.requireRole(roleAdmin); err != nil && body.SoldBefore == 0 { // a warehouse may only tell what has left
+		return err
+	}
+	result, err := c.runBulkChange(body)
+	if err != nil {
+		return err
+	}
+	return c.writeBulkResult(result)
+}
+
+// runBulkChange selects SKUs, and changes them whether or not the sender waits for that.
+func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
+	if body.Delta != 0 && c.idempotencyKey == "" {
+		c.addHeaderError(headerIdempotencyKey, "is required with delta, so that a retry does not apply the change twice")
+		return nil, c.validationError()
+	}
+	var rules api.PatchSKURequest
+	if body.Rules != nil {
+		if err := bulk.ApplyRules(api.MergePatch(body.Rules), &rules); err != nil {
+			return nil, err
+		}
+	}
+	ctx := context.WithoutCancel(c.ctx)
+	id, change, err := c.loadOrCreateBulkChange(ctx)
+	if err != nil {
+		return nil, err
+	}
+	skus, err := change.Select(ctx, body, func() ([]string, error) {
+		// From format 6 on, only a new change is checked, so that a retry still works after the sale has started.
+		if at := rules.SaleStartsAt; at != 0 && at.Time().Before(c.record.startedAt.Add(-time.Minute)) { // such as the wrong year
+			return nil, &router.Invalid{Errors: []api.FieldError{api.FieldAt("/rules/sale_starts_at", "is in the past, so the SKUs would go on sale immediately: if that is intended, set it to null")}}
+		}
+		return c.selectSKUs(ctx, body)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if _, err := c.authorizeSKUs(skus); err != nil { // Another token may have stored the selection.
+		return nil, err
+	}
+	detail := &bulkAuditDetail{Action: bulk.ActionOf(body)}
+	progress := c.newProgress(detail)
+	if c.boolParam("dry_run") {
+		progress.Begin(skus)
+		return &progress.Result, nil
+	}
+	if c.token != nil {
+		c.token.Charge(len(skus))
+	}
+	if body.SoldBefore == 0 {
+		progress.Result.ID, detail.ID = id, id
+	}
+	if change.Finished() {
+		c.setHeader(headerReplayed, "true")
+		progress.OnChange = func(string) {} // A request that names no SKU is not added to the audit log.
+	}
+	return &progress.Result, change.Apply(ctx, body, skus, progress)
+}
+
+// loadOrCreateBulkChange returns the change that the request's idempotency key identifies, or a new change if there is no key.
+func (c *call) loadOrCreateBulkChange(ctx context.Context) (id string, change bulk.Change, err error) {
+	if c.idempotencyKey == "" {
+		id = strings.ToLower(rand.Text()[:16])
+		return id, bulk.New(c.Router, c.History, id), nil
+	}
+	change, err = bulk.Load(ctx, c.Router, c.History, c.idempotencyKey)
+	return c.idempotencyKey, change, err
+}
+
+// selectSKUs gives the SKUs of a request, each once.
+func (c *call) selectSKUs(ctx context.Context, body *api.BulkRequest) (skus []string, err error) {
+	if body.SKUs != nil {
+		_, err := c.authorizeSKUs(body.SKUs)
+		return slices.Compact(slices.Sorted(slices.Values(body.SKUs))), err
+	}
+	s := input.Selection(body.Prefix, body.Search, body.Filter)
+	if err := c.authorizeSKU(s.Prefix); err != nil {
+		return nil, err
+	}
+	err = router.Insist(ctx, func() error {
+		skus = nil
+		return c.Router.EachPage(ctx, s, func(rows []allocator.SKUSummary) error {
+			for i := range rows {
+				skus = append(skus, string(rows[i].SKU))
+			}
+			return nil
+		})
+	})
+	return skus, err
+}
+
+// undoBulkChange is POST /v1/bulk/undo.
+func undoBulkChange(c *call, body *api.UndoRequest) error {
+	ctx := context.WithoutCancel(c.ctx)
+	change, err := bulk.Load(ctx, c.Router, c.History, body.ID)
+	if err != nil {
+		return err
+	}
+	action, skus, err := change.Undoable()
+	if err != nil {
+		return err
+	}
+	if _, err := c.authorizeSKUs(skus); err != nil {
+		return err
+	}
+	action.Reference = "" // The reference explains the original change.
+	progress := c.newProgress(&bulkAuditDetail{Undone: body.ID, Action: action})
+	if err := change.Undo(ctx, progress); err != nil {
+		return err
+	}
+	return c.writeBulkResult(&progress.Result)
+}
+
+// newProgress returns a Progress that updates the request's audit log entry, and sends progress lines if the client
+// has asked for them.
+func (c *call) newProgress(detail *bulkAuditDetail) *bulk.Progress {
+	c.record.auditDetail = detail
+	progress := &bulk.Progress{OnChange: detail.add}
+	progress.OnRound = func() {
+		detail.Changed, detail.Refused = progress.Result.Changed, progress.Result.Refused
+		if c.wantsProgressStream() {
+			c.sendProgressLine(&progress.Result)
+		}
+	}
+	return progress
+}
+
+func (c *call) wantsProgressStream() bool {
+	return c.route.op != opStopSales && strings.Contains(c.r.Header.Get("Accept"), ndjsonType)
+}
+
+// sendProgressLine sends a line at once. Who has left, or reads no more, does not hold the work up for long.
+func (c *call) sendProgressLine(document any) {
+	control := http.NewResponseController(c.w)
+	if c.status == 0 {
+		c.status = http.StatusOK
+		h := c.headerWithDefaults()
+		h[headerContentType], h["X-Accel-Buffering"] = []string{ndjsonType}, []string{"no"}
+	}
+	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
+	c.w.Write(append(appendJSON(c.out[:0], document), '\n'))
+	_ = control.Flush()
+}
+
+func (c *call) writeBulkResult(result *api.BulkResult) error {
+	if result.Done = true; c.wantsProgressStream() {
+		c.sendProgressLine(result)
+		return nil
+	}
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTimeout)) // the time for an answer may be over
+	return c.writeJSONOrFail(result, nil)
+}

@@ -1,0 +1,228 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"stockade/allocator"
+	"stockade/router"
+	"stockade/router/api"
+)
+
+// writeReservation answers with a reservation.
+func (c *call) writeReservation(status int, res *allocator.Result) {
+	if res.Replayed {
+		c.setHeader(headerReplayed, "true")
+	}
+	c.out = appendReservation(c.out[:0], c.idCodec, &res.Reservation)
+	c.write(status, jsonType)
+}
+
+// reserve is POST /v1/reservations.
+func reserve(c *call, body *api.ReserveRequest) error {
+	if err := c.authorizeLines(body.SKU, body.Lines); err != nil {
+		return err
+	}
+	c.created, c.record.reserveRequest = true, body
+	c.inFlight = c.Router.ReserveAsync(c.ctx, &api.ReserveBatchItem{IdempotencyKey: c.idempotencyKey, ReserveRequest: *body}, c.onReservationResult)
+	return errResponsePending
+}
+
+// joinWaitlist is POST /v1/waitlist.
+func joinWaitlist(c *call, body *api.WaitlistRequest) error {
+	if err := c.authorizeSKU(body.SKU); err != nil {
+		return err
+	}
+	c.created = true
+	c.outcome.Result, c.outcome.Err = c.Router.Wait(c.ctx, c.idempotencyKey, body)
+	return c.writeReservationOutcome()
+}
+
+// writeReservationOutcome answers with what was decided about a reservation.
+func (c *call) writeReservationOutcome() error {
+	if c.outcome.Err != nil {
+		return c.outcome.Err
+	}
+	status := http.StatusOK
+	if c.created {
+		status = http.StatusCreated
+		var buffer [64]byte
+		c.setHeaderBytes("Location", c.idCodec.AppendFormat(append(buffer[:0], "/v1/reservations/"...), c.outcome.Reservation.ID))
+	}
+	if revision := c.outcome.Reservation.Revision; revision != 0 {
+		c.setETag(revision)
+	}
+	c.writeReservation(status, &c.outcome.Result)
+	return nil
+}
+
+// getReservation is GET /v1/reservations/{id}.
+func getReservation(c *call) error {
+	r, err := c.Router.Sale(c.ctx, c.pathArgs[0])
+	if err == nil {
+		err = c.authorizeReservation(&r)
+	}
+	if err != nil {
+		return err
+	}
+	if r.Created != 0 { // else see api.LateReturn
+		c.setETag(max(1, r.Revision))
+	}
+	c.writeReservation(http.StatusOK, &allocator.Result{Reservation: r})
+	return nil
+}
+
+// submitAction does something with the reservation that the path names.
+func (c *call) submitAction(a api.Action) error {
+	a.ID = c.pathArgs[0]
+	if !c.isRestrictedToPrefix() {
+		c.inFlight = c.Router.ActAsync(c.ctx, &a, c.onReservationResult)
+		return errResponsePending
+	}
+	go c.authorizeAndSubmitAction(a) // an event loop must not wait
+	return errResponsePending
+}
+
+// authorizeAndSubmitAction performs an action if the token covers the SKUs of its reservation. It waits for the shard.
+func (c *call) authorizeAndSubmitAction(a api.Action) {
+	if err := c.authorizeAction(&a); err != nil {
+		c.onReservationResult(allocator.Result{}, err)
+		return
+	}
+	c.onReservationResult(c.Router.Act(c.ctx, &a))
+}
+
+// confirmReservation is POST /v1/reservations/{id}/confirm.
+func confirmReservation(c *call, body *api.ConfirmRequest) error {
+	return c.submitAction(api.Action{Op: api.ActionConfirm, Lines: body.Lines, Revision: int64(c.ifMatch)})
+}
+
+// cancelReservation is POST /v1/reservations/{id}/cancel.
+func cancelReservation(c *call, _ *struct{}) error {
+	return c.submitAction(api.Action{Op: api.ActionCancel})
+}
+
+// cancelByIdempotencyKey is POST /v1/reservations/cancel.
+func cancelByIdempotencyKey(c *call, body *api.CancelKeyRequest) error {
+	found, _, err := c.Router.OpenReservations(c.ctx, router.OpenQuery{Key: body.IdempotencyKey, BuyerID: body.BuyerID, Ended: true, Limit: 1})
+	if err == nil && len(found) == 0 {
+		err = &router.Refusal{Code: allocator.CodeReservationNotFound}
+	}
+	if err != nil {
+		return err
+	}
+	return c.cancelAndRespond(&found[0])
+}
+
+// cancelAndRespond cancels a reservation that was looked up.
+func (c *call) cancelAndRespond(reservation *allocator.Reservation) error {
+	if err := c.authorizeReservation(reservation); err != nil {
+		return err
+	}
+	outcomes, err := c.Router.Actions(c.ctx, []api.Action{{Op: api.ActionCancel, ID: c.idCodec.Format(reservation.ID)}})
+	if err == nil {
+		err = outcomes[0].Err
+	}
+	if err != nil {
+		return err
+	}
+	c.writeReservation(http.StatusOK, &outcomes[0].Result)
+	return nil
+}
+
+// extendReservation is POST /v1/reservations/{id}/extend.
+func extendReservation(c *call, body *api.ExtendRequest) error {
+	return c.submitAction(api.Action{Op: api.ActionExtend, TTLSeconds: body.TTLSeconds})
+}
+
+// changeReservation is POST /v1/reservations/{id}/change.
+func changeReservation(c *call, body *api.ChangeRequest) error {
+	return c.submitAction(api.Action{
+		Op: api.ActionChange, Lines: body.Lines, BuyerID: body.BuyerID, Reference: body.Reference, TTLSeconds: body.TTLSeconds,
+		Revision: int64(c.ifMatch), IdempotencyKey: c.idempotencyKey,
+	})
+}
+
+// exchangeUnits is POST /v1/reservations/{id}/exchange.
+func exchangeUnits(c *call, body *api.ExchangeRequest) error {
+	return c.submitAction(api.Action{Op: api.ActionExchange, Lines: body.Lines, InsteadOf: body.InsteadOf, IdempotencyKey: c.idempotencyKey})
+}
+
+// returnUnits is POST /v1/reservations/{id}/return.
+func returnUnits(c *call, body *api.ReturnRequest) error {
+	return c.submitAction(api.Action{
+		Op: api.ActionReturn, Lines: body.Lines, BuyerID: body.BuyerID, IdempotencyKey: c.idempotencyKey, From: body.From, Disposition: body.Disposition,
+		HappenedAt: body.HappenedAt,
+	})
+}
+
+// shipReservation is POST /v1/reservations/{id}/ship.
+func shipReservation(c *call, body *api.ShipRequest) error {
+	if len(body.Lines) > 0 && c.idempotencyKey == "" {
+		c.addHeaderError(headerIdempotencyKey, "is required with lines, so that a retry does not record the shipment twice")
+		return c.validationError()
+	}
+	return c.submitAction(api.Action{Op: api.ActionShip, Lines: body.Lines, IdempotencyKey: c.idempotencyKey, HappenedAt: body.HappenedAt})
+}
+
+// getAvailability is GET /v1/skus/{sku}/availability.
+func getAvailability(c *call) error {
+	c.Router.AvailabilityAsync(c.ctx, c.pathArgs[0], c.wantsStrongConsistency(), asyncJSONCallback(c, http.StatusOK, func(a *api.Availability) any { return a }))
+	return errResponsePending
+}
+
+// getAvailabilities is POST /v1/availability.
+func getAvailabilities(c *call, body *api.AvailabilityRequest) error {
+	names, err := c.authorizeSKUs(body.SKUs)
+	if err != nil {
+		return err
+	}
+	known, unknown, err := c.Router.Availabilities(c.ctx, names)
+	return c.writeJSONOrFail(api.AvailabilityList{Data: known, Unknown: unknown, Total: api.TotalOf(known)}, err)
+}
+
+// listAvailability is GET /v1/availability.
+func listAvailability(c *call) error {
+	prefix := c.query.Get("prefix")
+	if err := c.authorizeSKU(prefix); err != nil {
+		return err
+	}
+	rows, cursor, err := c.Router.SKUs(c.ctx, router.Selection{Prefix: prefix}, c.query.Get("cursor"), c.pageSize())
+	if err != nil {
+		return err
+	}
+	known, _, err := c.Router.Availabilities(c.ctx, router.NamesOf(rows))
+	page := api.AvailabilityPage{Data: known, NextCursor: nextCursorOrNil(cursor)}
+	if page.NextCursor == nil && c.query.Get("cursor") == "" {
+		page.Total = new(api.TotalOf(known))
+	}
+	return c.writeJSONOrFail(page, err)
+}
+
+// getAdmission is GET /v1/skus/{sku}/admission: what a waiting room needs of an availability.
+func getAdmission(c *call) error {
+	c.Router.AvailabilityAsync(c.ctx, c.pathArgs[0], false, asyncJSONCallback(c, http.StatusOK, toAPIAdmission))
+	return errResponsePending
+}
+
+func toAPIAdmission(a *api.Availability) any {
+	return &api.Admission{SKU: a.SKU, Admit: a.Available, AsOf: a.AsOf, MoreLater: a.Status != api.SaleEnded && (!a.SoldOut || a.MayReturn)}
+}
+
+// createPurchaseToken is POST /v1/tokens.
+func createPurchaseToken(c *call, body *api.PurchaseTokenRequest) error {
+	if err := c.authorizeSKU(body.SKU); err != nil {
+		return err
+	}
+	c.Router.PurchaseTokenAsync(c.ctx, body, asyncJSONCallback(c, http.StatusCreated, func(t *api.PurchaseToken) any { return t }))
+	return errResponsePending
+}
+
+// listNodes is GET /v1/nodes.
+func listNodes(c *call) error {
+	v, err := c.Router.Nodes(c.ctx)
+	list := api.NodeList{ClusterID: v.ClusterID, Nodes: make([]api.NodeAddress, len(v.Nodes))}
+	for i, n := range v.Nodes {
+		list.Nodes[i] = api.NodeAddress{ID: n.ID, HTTP: n.HTTP, Alive: n.Alive, Fallback: n.Fallback}
+	}
+	return c.writeJSONOrFail(list, err)
+}

@@ -1,0 +1,42 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"stockade/router/api"
+	"stockade/router/httpapi/problems"
+)
+
+const (
+	stopSalesPath   = "/v1/cluster/stop-sales"
+	resumeSalesPath = "/v1/cluster/resume-sales"
+)
+
+// TestDelayedResume sends a request to resume sales after a newer stop.
+func TestDelayedResume(t *testing.T) {
+	h := newUpgradedHarness(t)
+	var cluster api.Cluster
+	h.do("GET", "/v1/cluster", "").decode(&cluster)
+	var firstStop api.Sales
+	h.do("POST", stopSalesPath, "", ifMatchVersion(cluster.SalesVersion)).wantStatus(http.StatusOK).decode(&firstStop)
+	h.do("POST", resumeSalesPath, "", "Idempotency-Key: k", ifMatchVersion(firstStop.Version)).wantStatus(http.StatusOK)
+	h.do("POST", resumeSalesPath, "", "Idempotency-Key: k", ifMatchVersion(firstStop.Version)).wantStatus(http.StatusOK)
+	h.do("POST", stopSalesPath, "").wantStatus(http.StatusOK)
+
+	h.do("POST", resumeSalesPath, "", "Idempotency-Key: k").wantProblem(http.StatusConflict, problems.ChangeRefused)
+	h.do("POST", resumeSalesPath, "", ifMatchVersion(firstStop.Version)).wantProblem(http.StatusPreconditionFailed, "precondition-failed")
+	h.do("POST", resumeSalesPath, "", "If-Match: 2").wantProblem(http.StatusBadRequest, problems.Invalid)
+
+	disconnected, cancel := context.WithCancel(t.Context())
+	cancel()
+	h.admin.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(disconnected, "POST", resumeSalesPath, nil))
+	if !h.members.Cluster().Sales.Turn.Stopped() {
+		t.Error("expected sales to stay stopped, but the request of a disconnected client resumed them")
+	}
+}
+
+func ifMatchVersion(version uint64) string { return fmt.Sprintf(`If-Match: "%d"`, version) }
