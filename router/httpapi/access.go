@@ -16,16 +16,18 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// Who may do what. A request shows who sends it by a bearer token, or by a certificate of the cluster,
-// which only its own machines have: that may do everything. So may everybody while no token is required.
+// This file implements authentication and authorization. A client authenticates with a bearer token or with a
+// certificate of the cluster. Only the cluster's own machines have such a certificate, and it permits every
+// operation. While the cluster requires no token, every client may perform every operation.
 
+// These are the details of 401 responses.
 const (
 	missingTokenDetail = "the request requires an API token: send the header Authorization: Bearer TOKEN. An administrator can create a token with stockade token create"
 	invalidTokenDetail = "the API token is not valid: it is mistyped or was revoked"
 )
 
-// authorize tells why the sender may not do what the request asks for. It takes memory only once a second, unless the
-// token has a limit.
+// authorize authenticates the client, applies its rate limit and checks that it may perform the operation. It
+// allocates at most once per second, unless the token has a rate limit.
 func (c *call) authorize() error {
 	err := c.authenticate()
 	if err == nil && c.token != nil {
@@ -40,13 +42,14 @@ func (c *call) authorize() error {
 	return err
 }
 
-// isStillAuthorized reports whether the sender may go on with a stream. Its token may have been changed or revoked since, or
-// is needed only now.
+// isStillAuthorized reports whether the client may continue to read a stream. Since the stream began, its token may
+// have been changed or revoked, or the cluster may have started to require tokens.
 func (c *call) isStillAuthorized() bool {
 	return c.authenticate() == nil && c.checkTokenPermissions() == nil
 }
 
-// authenticate finds the sender's token. There is none if none is needed.
+// authenticate sets c.token to the client's token, or to nil if the request needs none. It returns an error if a
+// required token is missing, invalid or expired.
 func (c *call) authenticate() error {
 	c.token = nil
 	if c.route.role == rolePublic || c.Access == nil || !c.Access.Required() || c.hasClusterCertificate() {
@@ -62,12 +65,16 @@ func (c *call) authenticate() error {
 	}
 	if c.token.Ended() {
 		c.setHeader("Www-Authenticate", "Bearer")
-		return &problems.Error{Code: problems.Unauthorized, Detail: "token " + c.token.Name + " expired at " + api.Time(c.token.Ends).String() + ". An administrator can extend it with stockade token change"}
+		return &problems.Error{
+			Code: problems.Unauthorized,
+			Detail: "token " + c.token.Name + " expired at " + api.Time(c.token.Ends).String() +
+				". An administrator can extend it with stockade token change",
+		}
 	}
 	return nil
 }
 
-// checkTokenPermissions tells why the sender's token is not good for the operation.
+// checkTokenPermissions returns an error if the token's role or SKU prefix does not permit the operation.
 func (c *call) checkTokenPermissions() error {
 	if c.token == nil {
 		return nil
@@ -84,7 +91,7 @@ func (c *call) checkTokenPermissions() error {
 	return nil
 }
 
-// requireRole refuses a token that lacks a role.
+// requireRole returns an error if the client's token lacks the role.
 func (p principal) requireRole(role clusterconfig.Role) error {
 	if p.token == nil || p.token.Has(role) {
 		return nil
@@ -92,7 +99,9 @@ func (p principal) requireRole(role clusterconfig.Role) error {
 	return forbiddenError("this operation requires the role " + string(role) + ", but token " + p.token.Name + " has the role " + string(p.token.Role))
 }
 
-// requireTLSIfAvailable tells why the sender may not change who has access for longer than clients without TLS are let in.
+// requireTLSIfAvailable returns an error for a plaintext request to a node that accepts both TLS and plaintext. It
+// guards the operations that grant access, because their effect would outlast the period in which plaintext is
+// accepted.
 func (c *call) requireTLSIfAvailable() error {
 	if !c.Plain || c.head.TLS != nil {
 		return nil
@@ -104,12 +113,13 @@ func forbiddenError(detail string) error {
 	return &problems.Error{Code: problems.Forbidden, Detail: detail}
 }
 
-// hasClusterCertificate reports whether the sender has a certificate of the cluster.
+// hasClusterCertificate reports whether the client has presented a verified certificate of the cluster.
 func (q *request) hasClusterCertificate() bool {
 	return q.head.TLS != nil && len(q.head.TLS.VerifiedChains) > 0
 }
 
-// applyRateLimit counts a request against the limit of its token.
+// applyRateLimit counts the request against the token's rate limit and sets the RateLimit headers. It returns an
+// error if the limit is exceeded.
 func (c *call) applyRateLimit(t *access.Token) error {
 	quota, limited := t.Take()
 	if !limited {
@@ -127,12 +137,12 @@ func (c *call) applyRateLimit(t *access.Token) error {
 	}
 }
 
-// principal is who sends a request.
+// principal is the authenticated client of a request.
 type principal struct {
-	token *access.Token // nil: the sender may do everything
+	token *access.Token // token is nil if the client may perform every operation.
 }
 
-// authorizeSKU refuses SKUs that the token is not good for.
+// authorizeSKU returns an error if the SKU is outside the token's SKU prefix.
 func (p principal) authorizeSKU(sku string) error {
 	if p.token == nil || p.token.For(sku) {
 		return nil
@@ -140,7 +150,7 @@ func (p principal) authorizeSKU(sku string) error {
 	return forbiddenError("token " + p.token.Name + " is restricted to SKUs with the prefix " + p.token.SKUPrefix)
 }
 
-// authorizeSKUs is permit for a list, which it gives as names.
+// authorizeSKUs calls authorizeSKU for each SKU, and returns the SKUs converted to allocator.SKU.
 func (p principal) authorizeSKUs(skus []string) ([]allocator.SKU, error) {
 	names := make([]allocator.SKU, len(skus))
 	for i, sku := range skus {
@@ -152,7 +162,8 @@ func (p principal) authorizeSKUs(skus []string) ([]allocator.SKU, error) {
 	return names, nil
 }
 
-// authorizeLines is permit for what a request is about: one SKU, or all of its lines.
+// authorizeLines calls authorizeSKU for every SKU that the lines name. If there are no lines, it checks sku
+// instead.
 func (p principal) authorizeLines(sku string, lines []api.Line) error {
 	for i := range lines {
 		for sku := range skusOfLine(&lines[i]) {
@@ -167,7 +178,7 @@ func (p principal) authorizeLines(sku string, lines []api.Line) error {
 	return p.authorizeSKU(sku)
 }
 
-// authorizeComponents is permit for what a SKU shall consist of.
+// authorizeComponents calls authorizeSKU for each component of a bundle.
 func (p principal) authorizeComponents(components []api.Component) error {
 	for i := range components {
 		if err := p.authorizeSKU(components[i].SKU); err != nil {
@@ -177,7 +188,7 @@ func (p principal) authorizeComponents(components []api.Component) error {
 	return nil
 }
 
-// skusOfLine iterates over the SKUs that a line of a request speaks of.
+// skusOfLine iterates over the SKUs that a cart line names: its any_of list if it has one, and otherwise its SKU.
 func skusOfLine(l *api.Line) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if l.AnyOf == nil {
@@ -192,7 +203,7 @@ func skusOfLine(l *api.Line) iter.Seq[string] {
 	}
 }
 
-// authorizeReservation is permit for a reservation.
+// authorizeReservation calls authorizeSKU for each line of a reservation.
 func (p principal) authorizeReservation(r *allocator.Reservation) error {
 	for i := range r.Lines {
 		if err := p.authorizeSKU(string(r.Lines[i].SKU)); err != nil {
@@ -202,27 +213,33 @@ func (p principal) authorizeReservation(r *allocator.Reservation) error {
 	return nil
 }
 
-// authorizeAction is permit for what an action is about: what its reservation holds and, with a change or an exchange, shall hold. Of a sale
-// before format 4 that has no record any more, a return names the SKUs itself. It waits for the shard.
+// authorizeAction checks that the token covers the SKUs of the action's reservation, and any SKUs that a change or
+// an exchange adds. It blocks while it reads the reservation from its shard.
+//
+// A sale from before format 4 leaves no record once it is purged. For a return of such a sale, authorizeAction
+// checks the lines of the request instead.
 func (c *call) authorizeAction(a *api.Action) error {
 	r, err := c.Router.Sale(c.ctx, a.ID)
 	rejection, _ := errors.AsType[*router.Refusal](err)
 	switch {
 	case err == nil:
-		if err = c.authorizeReservation(&r); err == nil && (a.Op == api.ActionChange || a.Op == api.ActionExchange) && len(a.Lines) > 0 {
-			err = c.authorizeLines("", a.Lines)
+		if err := c.authorizeReservation(&r); err != nil {
+			return err
 		}
-		return err
+		if (a.Op == api.ActionChange || a.Op == api.ActionExchange) && len(a.Lines) > 0 {
+			return c.authorizeLines("", a.Lines)
+		}
+		return nil
 	case rejection != nil && rejection.Code == allocator.CodeReservationNotFound && a.Op == api.ActionReturn && len(a.Lines) > 0:
 		return c.authorizeLines("", a.Lines)
 	}
 	return err
 }
 
-// maxParallelLookups is how many reservations of a batch are looked up at the same time.
+// maxParallelLookups is the number of a batch's reservations that are read concurrently to authorize the batch.
 const maxParallelLookups = 32
 
-// authorizeBatchActions refuses those actions of a batch that the token is not good for.
+// authorizeBatchActions marks each action that the token does not permit as a rejected item of the batch.
 func (c *call) authorizeBatchActions(items []api.Action) {
 	if !c.isRestrictedToPrefix() {
 		return
@@ -241,5 +258,5 @@ func (c *call) authorizeBatchActions(items []api.Action) {
 	}
 }
 
-// isRestrictedToPrefix reports whether the token is good for some SKUs only.
+// isRestrictedToPrefix reports whether the token is valid only for SKUs with a certain prefix.
 func (p principal) isRestrictedToPrefix() bool { return p.token != nil && p.token.SKUPrefix != "" }

@@ -7,24 +7,26 @@ import (
 	"stockade/router"
 )
 
-// errResponsePending is returned by an operation whose answer is not decided yet: it will call
-// call.later.
+// errResponsePending is returned by a handler that responds asynchronously. The handler must arrange for resumeWith
+// to be called.
 var errResponsePending = errors.New("response is pending")
 
-// asyncResponse is the way of an answer that is decided after its operation has returned. Its functions are made once
-// and kept for the next request.
+// asyncResponse holds the state of a response that is written after the handler has returned. Its callbacks are
+// created once per pooled call, so that a request does not allocate them.
 type asyncResponse struct {
-	responders chan func() error // receives the function that writes the answer; has room for it
-	runOnLoop  func(func())      // set by ServeAsync; runs resume on the event loop
-	resume     func()            // runs then
-	responder  func() error      // writes the answer
+	// With net/http, it receives the function that writes the response. Its capacity is 1.
+	responders chan func() error
+	runOnLoop  func(func()) // ServeAsync sets it. It runs a function on the event loop.
+	resume     func()       // resume runs responder and finishes the request.
+	responder  func() error // On an event loop, it writes the response.
 
-	onReservationResult func(allocator.Result, error) // takes the outcome of an operation that answers with a reservation
-	outcome             router.Outcome                // what reserved was given
-	inFlight            router.Pending                // must be abandoned if the client leaves
+	// The router calls it with the result of an operation on a reservation.
+	onReservationResult func(allocator.Result, error)
+	outcome             router.Outcome // outcome holds the arguments of onReservationResult.
+	inFlight            router.Pending // inFlight must be abandoned if the client disconnects.
 }
 
-// initAsyncCallbacks makes the functions of a call's pending answers.
+// initAsyncCallbacks creates the channel and the callbacks of a new call's asyncResponse.
 func (c *call) initAsyncCallbacks() {
 	c.responders = make(chan func() error, 1)
 	c.resume = func() { c.runStep(c.responder) }
@@ -35,8 +37,8 @@ func (c *call) initAsyncCallbacks() {
 	}
 }
 
-// resumeWith has answer called to write the answer, where the request is served. Any goroutine may
-// call it, once, after which the call is no longer its own.
+// resumeWith schedules respond on the goroutine or event loop that serves the request. Any goroutine may call
+// resumeWith, but only once, and must not use the call afterward.
 func (p *asyncResponse) resumeWith(respond func() error) {
 	if p.runOnLoop == nil {
 		p.responders <- respond
@@ -46,7 +48,8 @@ func (p *asyncResponse) resumeWith(respond func() error) {
 	p.runOnLoop(p.resume)
 }
 
-// awaitResponder waits for the function that writes the response. It is not for event loops.
+// awaitResponder blocks until resumeWith provides the function that writes the response. Event loops must not call
+// it.
 func (c *call) awaitResponder() func() error {
 	select {
 	case respond := <-c.responders:
@@ -57,7 +60,8 @@ func (c *call) awaitResponder() func() error {
 	}
 }
 
-// asyncJSONCallback gives a function that answers with the outcome of an asynchronous operation.
+// asyncJSONCallback returns a callback for an asynchronous router operation. The callback responds with the
+// operation's error, or with the JSON body that toBody builds from its result.
 func asyncJSONCallback[T any](c *call, status int, toBody func(*T) any) func(T, error) {
 	return func(outcome T, err error) {
 		c.resumeWith(func() error {

@@ -19,23 +19,24 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// Who did what: a request that needs an administrator or a warehouse leaves one line in the log when it has been answered, unless it
-// was refused. The route says what is compared before and after it, so that no handler logs by itself. Who may not do
-// what he asks for leaves a line too, once an hour.
+// This file logs administrative requests. A request that needs the admin or stock role writes one log line after
+// its response, unless it was rejected. The route names the state to compare before and after the request, so
+// handlers do not log anything themselves. A denied request is logged too, at most once per hour for each client.
 
-// requestRecord is what the log, the metrics, the history and a trace are told of a request when it has been answered, beside
-// the request itself.
+// requestRecord collects the data about a request that the log, the metrics, the sales history and the trace need
+// when the request ends.
 type requestRecord struct {
 	startedAt      time.Time
-	span           *trace.Span         // nil: it is not traced
-	panicked       bool                // and nobody knows who still holds the call
-	reserveRequest *api.ReserveRequest // nil: it is no reservation, or can't be read
+	span           *trace.Span         // span is nil if the request is not traced.
+	panicked       bool                // The handler panicked, so another goroutine may still use the call.
+	reserveRequest *api.ReserveRequest // reserveRequest is set only for a valid reserve request.
 
-	stateBefore, stateAfter any // what route.readState gave; nil: nothing was there
-	auditDetail             any // set by the handler: what before and after don't tell
+	// These are the results of route.readState. They are nil if the object does not exist.
+	stateBefore, stateAfter any
+	auditDetail             any // The handler sets it to data that the two states do not show.
 }
 
-// recordStateAround makes a change, and reads what it is about before and after it.
+// recordStateAround runs change, and records the route's state before it and, if it succeeds, after it.
 func (c *call) recordStateAround(change func() error) error {
 	c.record.stateBefore = c.readAuditState()
 	err := change()
@@ -45,7 +46,8 @@ func (c *call) recordStateAround(change func() error) error {
 	return err
 }
 
-// readAuditState gives nil if nothing is there, and if it can't be read in time: the change matters more.
+// readAuditState returns the state of the object that the route changes. It returns nil if the object does not
+// exist or cannot be read in time, because a failed read must not prevent the change.
 func (c *call) readAuditState() any {
 	ctx, cancel := context.WithTimeout(c.ctx, readBackTimeout)
 	defer cancel()
@@ -55,7 +57,7 @@ func (c *call) readAuditState() any {
 	return nil
 }
 
-// logForAudit logs a request that has been answered, if it is one to log.
+// logForAudit writes the log line and the audit log entry for a finished request, if the request needs them.
 func (c *call) logForAudit() {
 	if c.status == http.StatusUnauthorized || c.status == http.StatusForbidden {
 		if c.deniedClients.First(c.clientAddress() + " " + c.clientName()) {
@@ -69,16 +71,19 @@ func (c *call) logForAudit() {
 	before, after := differingFields(c.record.stateBefore, c.record.stateAfter)
 	_, isSKU := c.record.stateAfter.(skuState)
 	_, isSales := c.record.stateAfter.(salesState)
-	if c.belongsInAuditLog() && !((isSKU || isSales) && before == nil && after == nil && c.record.auditDetail == nil) {
+	hadNoEffect := (isSKU || isSales) && before == nil && after == nil && c.record.auditDetail == nil
+	if c.belongsInAuditLog() && !hadNoEffect {
 		c.appendToAuditLog(before, after)
 	}
-	c.logRequest("administration", jsonLogAttr("before", before), jsonLogAttr("after", after), jsonLogAttr("detail", c.record.auditDetail))
+	c.logRequest("administration",
+		jsonLogAttr("before", before), jsonLogAttr("after", after), jsonLogAttr("detail", c.record.auditDetail))
 }
 
-// maxLoggedSKUs is how many SKUs the log and the diary name of those that a request has changed at once.
+// maxLoggedSKUs is the number of SKUs that the log and the audit log list for a request that changes many SKUs.
 const maxLoggedSKUs = 100
 
-// changedSKUs are part of the detail of such a request. history.Note finds them there.
+// changedSKUs lists the SKUs that a request has changed. It is embedded in the audit detail, where history.Note
+// reads it to filter the audit log by SKU.
 type changedSKUs struct {
 	SKUs []string `json:"skus,omitempty"`
 	More int      `json:"more_skus,omitzero"`
@@ -92,8 +97,8 @@ func (s *changedSKUs) add(sku string) {
 	}
 }
 
-// belongsInAuditLog reports whether the request has changed something, or may have: without a known outcome. Who takes a backup is
-// remembered too.
+// belongsInAuditLog reports whether the request has changed something, or may have done so because its outcome is
+// unknown. A backup changes nothing, but is included too.
 func (c *call) belongsInAuditLog() bool {
 	mayBeApplied := c.status/100 == 2 || c.status == http.StatusGatewayTimeout
 	if l, ok := c.record.auditDetail.(*importAuditDetail); ok && len(l.SKUs) == 0 {
@@ -105,7 +110,7 @@ func (c *call) belongsInAuditLog() bool {
 	return mayBeApplied && (c.route.method != http.MethodGet || c.route.op == opBackup) && !c.boolParam("dry_run")
 }
 
-// logRequest writes a line about the request.
+// logRequest writes a log line that identifies the request and its client.
 func (c *call) logRequest(message string, attrs ...slog.Attr) {
 	var target []any
 	if c.route != nil {
@@ -114,15 +119,19 @@ func (c *call) logRequest(message string, attrs ...slog.Attr) {
 		}
 	}
 	c.Log.LogAttrs(context.Background(), slog.LevelInfo, message, append([]slog.Attr{
-		slog.String("operation", c.operationName()), slog.Group("target", target...), slog.String("who", c.clientName()), slog.String("from", c.clientAddress()),
-		slog.String("request_id", c.requestID()), slog.String("code", c.code),
+		slog.String("operation", c.operationName()),
+		slog.Group("target", target...),
+		slog.String("who", c.clientName()),
+		slog.String("from", c.clientAddress()),
+		slog.String("request_id", c.requestID()),
+		slog.String("code", c.code),
 	}, attrs...)...)
 }
 
-// clientName names the sender: by the token or, without one, by the certificate.
+// clientName identifies the client by its token or, if it has none, by its certificate.
 func (c *call) clientName() string {
 	token := c.token
-	if token == nil && c.Access != nil { // it was not needed
+	if token == nil && c.Access != nil { // The client may have sent a token that was not required.
 		token = c.Access.Find(c.head.Header.Only(headerAuthorization))
 	}
 	switch {
@@ -134,26 +143,28 @@ func (c *call) clientName() string {
 	return "unknown"
 }
 
-// clientAddress is the address that the request came from.
+// clientAddress returns the client's IP address, without the port.
 func (c *call) clientAddress() string {
 	host, _, _ := net.SplitHostPort(c.head.RemoteAddr)
 	return cmp.Or(host, c.head.RemoteAddr)
 }
 
-// jsonLogAttr is a document as a part of a line; without one there is none.
+// jsonLogAttr returns a log attribute that contains document as JSON. The log omits the attribute if document is
+// nil.
 func jsonLogAttr(name string, document any) slog.Attr {
 	if document == nil {
-		return slog.Attr{} // which is left out
+		return slog.Attr{} // slog ignores an empty attribute.
 	}
 	return slog.Any(name, json.RawMessage(appendJSON(nil, document)))
 }
 
-// differingFields gives the fields in which two documents differ. If one is missing, they are all of the other.
+// differingFields returns the old and the new values of the JSON fields that differ between two documents. If one
+// document is nil, it returns all fields of the other.
 func differingFields(before, after any) (oldFields, newFields any) {
 	var fields [2]map[string]json.RawMessage
 	for i, document := range []any{before, after} {
 		if document != nil {
-			_ = json.Unmarshal(appendJSON(nil, document), &fields[i]) // it is an object
+			_ = json.Unmarshal(appendJSON(nil, document), &fields[i]) // Every state is a JSON object.
 		}
 	}
 	for name, value := range fields[0] {
@@ -165,18 +176,19 @@ func differingFields(before, after any) (oldFields, newFields any) {
 	return sortedJSONObject(fields[0]), sortedJSONObject(fields[1])
 }
 
-// sortedJSONObject is an object with its fields by name, so that lines can be compared; nil: it has none.
+// sortedJSONObject encodes the fields in the order of their names, so that log lines can be compared. It returns
+// nil if there are no fields.
 func sortedJSONObject(fields map[string]json.RawMessage) any {
 	if len(fields) == 0 {
 		return nil
 	}
-	text, _ := json.Marshal(fields) // the values are JSON
+	text, _ := json.Marshal(fields) // The values are valid JSON.
 	return json.RawMessage(text)
 }
 
-// What the routes compare.
+// The rest of this file contains the functions for route.readState.
 
-// skuState is what administrators change of a SKU. Sales don't change it.
+// skuState is the part of a SKU that administrators change. Reservations and confirmations do not affect it.
 type skuState struct {
 	OnHand      int64  `json:"on_hand"`
 	Paused      bool   `json:"paused"`
@@ -192,8 +204,13 @@ func stateOfSKU(ctx context.Context, c *call) (any, error) {
 	p := &at.Policy
 	components, metadata := router.Described(&at)
 	return skuState{
-		OnHand: int64(at.Stocked() - at.Elsewhere), Paused: p.Paused, Version: p.PublicVersion(), SafetyStock: int64(p.SafetyStock),
-		Policy: router.Policy(p), Components: components, Metadata: metadata,
+		OnHand:      int64(at.Stocked() - at.Elsewhere),
+		Paused:      p.Paused,
+		Version:     p.PublicVersion(),
+		SafetyStock: int64(p.SafetyStock),
+		Policy:      router.Policy(p),
+		Components:  components,
+		Metadata:    metadata,
 	}, err
 }
 
@@ -233,7 +250,7 @@ func stateOfFormat(_ context.Context, c *call) (any, error) {
 
 func stateOfShard(_ context.Context, c *call) (any, error) {
 	hosts := c.Router.Agreed().Hosts
-	shard, _ := strconv.Atoi(c.pathArgs[0]) // it is a number, but there may be no such shard
+	shard, _ := strconv.Atoi(c.pathArgs[0]) // The parameter is a valid number, but the shard may not exist.
 	if shard >= len(hosts) {
 		return nil, nil
 	}

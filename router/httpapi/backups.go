@@ -10,20 +10,21 @@ import (
 	"stockade/router/api"
 )
 
-// backupMediaType is the media type of a backup.
+// backupMediaType is the Content-Type of a backup.
 const backupMediaType = "application/octet-stream"
 
-// streamIdleTimeout is how long a client may take nothing of a backup, or send nothing. In all it may take
-// as long as it needs.
+// streamIdleTimeout is how long a large upload or download may make no progress. Its total duration is not limited.
 const streamIdleTimeout = time.Minute
 
-// Backups are what a node does for its whole cluster. Errors are those of package router, and a Problem.
+// Backups creates and restores backups of the whole cluster. Its methods return the errors of package router, or a
+// *problems.Error.
 type Backups interface {
 	Backup(ctx context.Context, w io.Writer) error
 	Restore(ctx context.Context, r io.Reader) (api.Restored, error)
 }
 
-// createBackup is GET /v1/cluster/backup. When it fails in the middle the connection breaks.
+// createBackup handles GET /v1/cluster/backup. If the backup fails after the response has begun, createBackup
+// aborts the connection, so that the client cannot mistake a partial backup for a complete one.
 func createBackup(c *call) error {
 	if err := c.validationError(); err != nil {
 		return err
@@ -39,7 +40,8 @@ func createBackup(c *call) error {
 	return err
 }
 
-// restoreBackup is POST /v1/cluster/restore. A backup brings the secret that purchase tokens are signed with.
+// restoreBackup handles POST /v1/cluster/restore. A restore counts as a change of access, because the backup
+// contains the secret that signs purchase tokens.
 func restoreBackup(c *call) error {
 	if err := c.requireTLSIfAvailable(); err != nil {
 		return err
@@ -52,11 +54,12 @@ func restoreBackup(c *call) error {
 	if err == nil {
 		c.record.auditDetail = &restored
 	}
-	_ = connection.SetWriteDeadline(time.Now().Add(streamIdleTimeout)) // the time for an answer may be over
+	_ = connection.SetWriteDeadline(time.Now().Add(streamIdleTimeout)) // The original write deadline may have passed.
 	return c.writeJSONOrFail(&restored, err)
 }
 
-// downloadWriter is the body of an answer that may take long, a file to keep. It begins with the first bytes.
+// downloadWriter streams a file as the response body. It sends the headers with the first bytes, and extends the
+// write deadline with every write.
 type downloadWriter struct {
 	c          *call
 	connection *http.ResponseController
@@ -73,13 +76,14 @@ func (w downloadWriter) Write(p []byte) (int, error) {
 		h["Content-Disposition"] = []string{`attachment; filename="` + w.fileName + `"`}
 		w.c.w.WriteHeader(http.StatusOK)
 	}
-	if err := w.connection.SetWriteDeadline(time.Now().Add(streamIdleTimeout)); err != nil && !errors.Is(err, http.ErrNotSupported) {
+	err := w.connection.SetWriteDeadline(time.Now().Add(streamIdleTimeout))
+	if err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return 0, err
 	}
 	return w.c.w.Write(p)
 }
 
-// uploadReader is the body of a request that may take long.
+// uploadReader reads a large request body, and extends the read deadline with every read.
 type uploadReader struct {
 	io.Reader
 	connection *http.ResponseController
@@ -87,7 +91,8 @@ type uploadReader struct {
 
 // Read implements io.Reader.
 func (r uploadReader) Read(p []byte) (int, error) {
-	if err := r.connection.SetReadDeadline(time.Now().Add(streamIdleTimeout)); err != nil && !errors.Is(err, http.ErrNotSupported) {
+	err := r.connection.SetReadDeadline(time.Now().Add(streamIdleTimeout))
+	if err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return 0, err
 	}
 	return r.Reader.Read(p)

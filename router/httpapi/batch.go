@@ -10,7 +10,7 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// reserveBatch is POST /v1/reservations/batch.
+// reserveBatch handles POST /v1/reservations/batch.
 func reserveBatch(c *call, body *api.ReserveBatchRequest) error {
 	items := body.Reservations
 	for i := range items {
@@ -22,12 +22,15 @@ func reserveBatch(c *call, body *api.ReserveBatchRequest) error {
 	if err != nil {
 		return err
 	}
-	return c.writeBatchResults(http.StatusCreated, len(items), outcomes, func(i int) problems.Origin {
-		return problems.Origin{IDs: c.idCodec, Op: opReserve, Pointer: "/reservations/" + strconv.Itoa(i), Keyed: items[i].IdempotencyKey != ""}
-	}, func(i int) *api.ReserveRequest { return &items[i].ReserveRequest })
+	originOf := func(i int) problems.Origin {
+		pointer := "/reservations/" + strconv.Itoa(i)
+		return problems.Origin{IDs: c.idCodec, Op: opReserve, Pointer: pointer, Keyed: items[i].IdempotencyKey != ""}
+	}
+	reserveRequestOf := func(i int) *api.ReserveRequest { return &items[i].ReserveRequest }
+	return c.writeBatchResults(http.StatusCreated, len(items), outcomes, originOf, reserveRequestOf)
 }
 
-// applyActionBatch is POST /v1/actions/batch.
+// applyActionBatch handles POST /v1/actions/batch.
 func applyActionBatch(c *call, body *api.ActionsRequest) error {
 	items := body.Actions
 	c.authorizeBatchActions(items)
@@ -35,19 +38,21 @@ func applyActionBatch(c *call, body *api.ActionsRequest) error {
 	if err != nil {
 		return err
 	}
-	return c.writeBatchResults(http.StatusOK, len(items), outcomes, func(i int) problems.Origin {
+	originOf := func(i int) problems.Origin {
 		a := &items[i]
-		return problems.Origin{IDs: c.idCodec, Op: string(a.Op), Pointer: "/actions/" + strconv.Itoa(i), Keyed: a.Op != api.ActionReturn || a.IdempotencyKey != ""}
-	}, func(int) *api.ReserveRequest { return nil })
+		safeToRetry := a.Op != api.ActionReturn || a.IdempotencyKey != ""
+		return problems.Origin{IDs: c.idCodec, Op: string(a.Op), Pointer: "/actions/" + strconv.Itoa(i), Keyed: safeToRetry}
+	}
+	return c.writeBatchResults(http.StatusOK, len(items), outcomes, originOf, func(int) *api.ReserveRequest { return nil })
 }
 
-// countBatchAuditDetail is what the log and the diary say of a batch of counts.
+// countBatchAuditDetail describes a batch of inventory counts in the log and the audit log.
 type countBatchAuditDetail struct {
 	Counts int `json:"counts"`
 	changedSKUs
 }
 
-// recordCountBatch is POST /v1/counts/batch.
+// recordCountBatch handles POST /v1/counts/batch.
 func recordCountBatch(c *call, body *api.CountsRequest) error {
 	items := make([]router.CountItem, len(body.Counts))
 	for i, item := range body.Counts {
@@ -69,22 +74,27 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 		err, result := c.decoder.Refused[i], &response.Results[i]
 		if err == nil {
 			outcome := outcomes[0]
-			outcomes, err = outcomes[1:], outcome.Err
+			outcomes = outcomes[1:]
+			err = outcome.Err
 			detail.add(items[i].SKU)
 			*result = api.CountResult{Status: http.StatusOK, Replayed: outcome.Replayed, SKU: &outcome.CountedSKU}
 		}
 		code := codeOK
 		if err != nil {
 			p := problems.Describe(err, problems.Origin{IDs: c.idCodec, Op: "count", Pointer: "/counts/" + strconv.Itoa(i), Keyed: true})
-			*result, code = api.CountResult{Status: p.Status, Problem: p}, p.Code
+			*result = api.CountResult{Status: p.Status, Problem: p}
+			code = p.Code
 		}
 		c.Metrics.countBatchItems(c.route.op, code, 1)
 	}
 	return c.writeJSONOrFail(&response, nil)
 }
 
-// submitValidItems has the router do what the valid items of a batch ask for. The others are in
-// c.doc.Refused: they must not spoil these, which may come from other users of the same client.
+// submitValidItems calls submit with the items of a batch that the decoder or the authorization has not rejected.
+// An invalid item must not fail the others, because a client may combine the requests of several users in one
+// batch.
+//
+// It also charges the items to the token's rate limit.
 func submitValidItems[I, O any](c *call, items []I, submit func(context.Context, []I) ([]O, error)) ([]O, error) {
 	if c.token != nil {
 		c.token.Charge(len(items) - 1)
@@ -102,16 +112,19 @@ func submitValidItems[I, O any](c *call, items []I, submit func(context.Context,
 		return nil, nil
 	}
 	outcomes, err := submit(c.ctx, items)
-	if err != nil { // the whole batch was refused
+	if err != nil { // The whole batch was rejected.
 		c.Metrics.countBatchItems(c.route.op, problems.Describe(err, problems.Origin{}).Code, len(items))
 	}
 	return outcomes, err
 }
 
-// writeBatchResults answers a batch of n items with a result for each, in their order: a reservation with
-// the status done, or a problem. outcomes has those of the valid items.
-func (c *call) writeBatchResults(successStatus, n int, outcomes []router.Outcome, originOf func(i int) problems.Origin, reserveRequestOf func(i int) *api.ReserveRequest) error {
-	succeeded, internalErr := 0, error(nil)
+// writeBatchResults responds to a batch of n items with one result per item, in the order of the request. A result is
+// either a reservation with successStatus or a problem. outcomes contains only the outcomes of the valid items.
+func (c *call) writeBatchResults(successStatus, n int, outcomes []router.Outcome,
+	originOf func(i int) problems.Origin, reserveRequestOf func(i int) *api.ReserveRequest,
+) error {
+	succeeded := 0
+	var internalErr error
 	c.out = append(c.out[:0], `{"results":[`...)
 	for i := range n {
 		if i > 0 {
@@ -121,7 +134,8 @@ func (c *call) writeBatchResults(successStatus, n int, outcomes []router.Outcome
 		if err == nil {
 			outcome := &outcomes[0]
 			outcomes = outcomes[1:]
-			if err = outcome.Err; err == nil {
+			err = outcome.Err
+			if err == nil {
 				succeeded++
 				if !outcome.Replayed {
 					c.recordInSalesHistory(reserveRequestOf(i), codeOK, outcome)
@@ -139,7 +153,7 @@ func (c *call) writeBatchResults(successStatus, n int, outcomes []router.Outcome
 		c.out = appendBatchFailure(c.out, p)
 	}
 	c.Metrics.countBatchItems(c.route.op, codeOK, succeeded)
-	if internalErr != nil { // a line for each item could be a thousand
+	if internalErr != nil { // Log only one error, because a batch can have a thousand items.
 		c.Log.Error("internal error in batch item", "operation", c.operationName(), "request_id", c.requestID(), "error", internalErr)
 	}
 	c.out = append(c.out, `]}`...)

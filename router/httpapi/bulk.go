@@ -15,21 +15,21 @@ import (
 	"stockade/router/httpapi/input"
 )
 
-// What is done to many SKUs, or to all.
+// This file contains the handlers for bulk changes. Package bulk applies and undoes the changes.
 
-// bulkAuditDetail is what the log and the diary say of it.
+// bulkAuditDetail describes a bulk change or an undo in the log and the audit log.
 type bulkAuditDetail struct {
-	ID     string `json:"id,omitempty"`   // to undo it with
-	Undone string `json:"undo,omitempty"` // the id of what was taken back
+	ID     string `json:"id,omitempty"`   // The ID with which the change can be undone.
+	Undone string `json:"undo,omitempty"` // The ID of the change that this request has undone.
 	bulk.Action
 	Changed int `json:"changed"`
 	Refused int `json:"refused,omitzero"`
 	changedSKUs
 }
 
-// changeSKUsInBulk is POST /v1/bulk.
+// changeSKUsInBulk handles POST /v1/bulk.
 func changeSKUsInBulk(c *call, body *api.BulkRequest) error {
-	if err := c.requireRole(roleAdmin); err != nil && body.SoldBefore == 0 { // a warehouse may only tell what has left
+	if err := c.requireRole(roleAdmin); err != nil && body.SoldBefore == 0 { // The stock role may only report shipments.
 		return err
 	}
 	result, err := c.runBulkChange(body)
@@ -39,7 +39,7 @@ func changeSKUsInBulk(c *call, body *api.BulkRequest) error {
 	return c.writeBulkResult(result)
 }
 
-// runBulkChange selects SKUs, and changes them whether or not the sender waits for that.
+// runBulkChange selects the SKUs and changes them. It continues even if the client disconnects.
 func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	if body.Delta != 0 && c.idempotencyKey == "" {
 		c.addHeaderError(headerIdempotencyKey, "is required with delta, so that a retry does not apply the change twice")
@@ -58,7 +58,8 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	}
 	skus, err := change.Select(ctx, body, func() ([]string, error) {
 		// From format 6 on, only a new change is checked, so that a retry still works after the sale has started.
-		if at := rules.SaleStartsAt; at != 0 && at.Time().Before(c.record.startedAt.Add(-time.Minute)) { // such as the wrong year
+		// A start in the past is probably a typo, such as the wrong year.
+		if at := rules.SaleStartsAt; at != 0 && at.Time().Before(c.record.startedAt.Add(-time.Minute)) {
 			return nil, &router.Invalid{Errors: []api.FieldError{api.FieldAt("/rules/sale_starts_at", "is in the past, so the SKUs would go on sale immediately: if that is intended, set it to null")}}
 		}
 		return c.selectSKUs(ctx, body)
@@ -88,7 +89,8 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	return &progress.Result, change.Apply(ctx, body, skus, progress)
 }
 
-// loadOrCreateBulkChange returns the change that the request's idempotency key identifies, or a new change if there is no key.
+// loadOrCreateBulkChange returns the change that the request's idempotency key identifies, or a new change if there
+// is no key.
 func (c *call) loadOrCreateBulkChange(ctx context.Context) (id string, change bulk.Change, err error) {
 	if c.idempotencyKey == "" {
 		id = strings.ToLower(rand.Text()[:16])
@@ -98,7 +100,7 @@ func (c *call) loadOrCreateBulkChange(ctx context.Context) (id string, change bu
 	return c.idempotencyKey, change, err
 }
 
-// selectSKUs gives the SKUs of a request, each once.
+// selectSKUs returns the SKUs that a bulk request lists or matches, sorted and without duplicates.
 func (c *call) selectSKUs(ctx context.Context, body *api.BulkRequest) (skus []string, err error) {
 	if body.SKUs != nil {
 		_, err := c.authorizeSKUs(body.SKUs)
@@ -120,7 +122,7 @@ func (c *call) selectSKUs(ctx context.Context, body *api.BulkRequest) (skus []st
 	return skus, err
 }
 
-// undoBulkChange is POST /v1/bulk/undo.
+// undoBulkChange handles POST /v1/bulk/undo.
 func undoBulkChange(c *call, body *api.UndoRequest) error {
 	ctx := context.WithoutCancel(c.ctx)
 	change, err := bulk.Load(ctx, c.Router, c.History, body.ID)
@@ -156,28 +158,34 @@ func (c *call) newProgress(detail *bulkAuditDetail) *bulk.Progress {
 	return progress
 }
 
+// wantsProgressStream reports whether the response should be a stream of NDJSON progress lines.
 func (c *call) wantsProgressStream() bool {
 	return c.route.op != opStopSales && strings.Contains(c.r.Header.Get("Accept"), ndjsonType)
 }
 
-// sendProgressLine sends a line at once. Who has left, or reads no more, does not hold the work up for long.
+// sendProgressLine sends one NDJSON line immediately. A client that has disconnected or stopped reading delays the
+// bulk change by at most writeTimeout.
 func (c *call) sendProgressLine(document any) {
 	control := http.NewResponseController(c.w)
 	if c.status == 0 {
 		c.status = http.StatusOK
 		h := c.headerWithDefaults()
-		h[headerContentType], h["X-Accel-Buffering"] = []string{ndjsonType}, []string{"no"}
+		h[headerContentType] = []string{ndjsonType}
+		h["X-Accel-Buffering"] = []string{"no"}
 	}
 	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
 	c.w.Write(append(appendJSON(c.out[:0], document), '\n'))
 	_ = control.Flush()
 }
 
+// writeBulkResult marks the result as done, and sends it as the last progress line or as the whole response.
 func (c *call) writeBulkResult(result *api.BulkResult) error {
-	if result.Done = true; c.wantsProgressStream() {
+	result.Done = true
+	if c.wantsProgressStream() {
 		c.sendProgressLine(result)
 		return nil
 	}
-	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTimeout)) // the time for an answer may be over
+	// The original write deadline may have passed.
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	return c.writeJSONOrFail(result, nil)
 }

@@ -14,13 +14,14 @@ import (
 	"stockade/router/httpapi/input"
 )
 
-// maxPooledBufferBytes is the largest buffer kept for the next request: a few big batches
-// must not leave their memory with every pooled call.
+// maxPooledBufferBytes is the largest buffer that a pooled call keeps. Without this limit, a few large batches
+// would leave large buffers in every pooled call.
 const maxPooledBufferBytes = 256 << 10
 
-// call is one request on its way through a handler. It is used by one goroutine at a time: the
-// one that serves the request, and in between, while the answer is pending, the one that
-// decides it. Buffers are kept for the next one.
+// call holds the state of one request while it is being handled. Calls and their buffers are pooled.
+//
+// Only one goroutine uses a call at a time. That is the goroutine that serves the request or, while an asynchronous
+// response is pending, the goroutine that delivers the result.
 type call struct {
 	*portHandler
 	request
@@ -32,10 +33,10 @@ type call struct {
 	copiedHead eventloop.Request // head points here when net/http serves the request.
 }
 
-// callPool keeps calls with their buffers for the next request.
+// callPool holds calls and their buffers for reuse.
 var callPool sync.Pool
 
-// newCall takes a call from the pool, or makes one.
+// newCall takes a call from the pool, or creates one. It counts the request as in flight.
 func newCall(a *portHandler) *call {
 	a.Metrics.inFlight.Inc()
 	c, ok := callPool.Get().(*call)
@@ -43,36 +44,44 @@ func newCall(a *portHandler) *call {
 		c = &call{request: request{body: new(bytes.Buffer), decoder: new(input.Document)}}
 		c.initAsyncCallbacks()
 	}
-	c.portHandler, c.record = a, requestRecord{startedAt: time.Now()}
+	c.portHandler = a
+	c.record = requestRecord{startedAt: time.Now()}
 	c.decoder.Plain = a.Router != nil && a.Router.Agreed().Format < format.Receipts
 	return c
 }
 
-// begin starts the call for a request.
+// begin initializes the call from the request's head, assigns the request ID and starts the trace.
 func (c *call) begin(head *eventloop.Request) {
 	c.head, c.ctx = head, head.Context
 	c.id = appendRequestID(c.id, head.Header.Only(headerRequestID))
-	c.code, c.noBody = codeOK, head.Method == http.MethodHead
-	if c.record.span = c.Traces.Request(head.Header.Only("Traceparent")); c.record.span != nil {
+	c.code = codeOK
+	c.noBody = head.Method == http.MethodHead
+	c.record.span = c.Traces.Request(head.Header.Only("Traceparent"))
+	if c.record.span != nil {
 		c.ctx = trace.With(c.ctx, c.record.span)
 	}
 }
 
-// release puts the call back. Nothing may hold on to it.
+// release resets the call and returns it to the pool. Nothing may use the call afterward.
 func (c *call) release() {
 	if c.body.Cap() > maxPooledBufferBytes || cap(c.out) > maxPooledBufferBytes {
 		return
 	}
 	c.decoder.Errors, c.decoder.Refused = nil, nil
-	c.request, c.response = request{body: c.body, decoder: c.decoder}, response{id: c.id[:0], out: c.out}
-	c.runOnLoop, c.responder, c.outcome, c.inFlight = nil, nil, router.Outcome{}, router.Pending{}
+	c.request = request{body: c.body, decoder: c.decoder}
+	c.response = response{id: c.id[:0], out: c.out}
+	c.runOnLoop = nil
+	c.responder = nil
+	c.outcome = router.Outcome{}
+	c.inFlight = router.Pending{}
 	c.copiedHead.Clear()
 	c.principal, c.record = principal{}, requestRecord{}
 	callPool.Put(c)
 }
 
-// withBody makes the handler of an operation that has a body, which is read into a B; a struct{} if
-// the body has no fields.
+// withBody returns a handler that decodes the request body into a B, validates the request and calls handle. Use
+// struct{} for a body without fields. If the route has readState, the handler also records the state for the audit
+// log.
 func withBody[B any](handle func(*call, *B) error) func(*call) error {
 	input.Prepare(reflect.TypeFor[B]())
 	return func(c *call) error {

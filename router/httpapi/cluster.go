@@ -17,7 +17,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// getCluster is GET /v1/cluster.
+// getCluster handles GET /v1/cluster.
 func getCluster(c *call) error {
 	v, err := c.Router.Cluster(c.ctx)
 	if err == nil {
@@ -26,7 +26,7 @@ func getCluster(c *call) error {
 	return c.writeJSONOrFail(v, err)
 }
 
-// listClusterOperations is GET /v1/cluster/operations.
+// listClusterOperations handles GET /v1/cluster/operations.
 func listClusterOperations(c *call) error {
 	v, err := c.Router.Cluster(c.ctx)
 	if err != nil {
@@ -35,30 +35,30 @@ func listClusterOperations(c *call) error {
 	return c.writeJSONOrFail(c.Router.Operations(&v), nil)
 }
 
-// previewNodeRemoval is GET /v1/cluster/nodes/{node}/removal: what DELETE of the node would do.
+// previewNodeRemoval handles GET /v1/cluster/nodes/{node}/removal, which shows what deleting the node would do.
 func previewNodeRemoval(c *call) error {
 	return c.writeJSONOrFail(c.Router.Removal(c.ctx, shardrpc.NodeID(c.pathArgs[0])))
 }
 
-// nodeChangeHandler gives the handler of a change that is about the node in the path.
+// nodeChangeHandler returns a handler that applies op to the node in the path.
 func nodeChangeHandler(op clusterconfig.Op) func(*call) error {
 	return withBody(func(c *call, _ *struct{}) error {
 		return c.changeCluster(clusterconfig.Change{Op: op, Node: shardrpc.NodeID(c.pathArgs[0])})
 	})
 }
 
-// handOffShard is POST /v1/cluster/shards/{shard}/handoff.
+// handOffShard handles POST /v1/cluster/shards/{shard}/handoff.
 func handOffShard(c *call, _ *struct{}) error {
-	shard, _ := strconv.Atoi(c.pathArgs[0]) // it was checked
+	shard, _ := strconv.Atoi(c.pathArgs[0]) // The parameter was validated.
 	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.Handoff, Shard: shard, Node: shardrpc.NodeID(c.query.Get("to"))})
 }
 
-// splitCluster is POST /v1/cluster/split.
+// splitCluster handles POST /v1/cluster/split.
 func splitCluster(c *call, _ *struct{}) error {
 	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.Split})
 }
 
-// upgradeCluster is POST /v1/cluster/upgrade.
+// upgradeCluster handles POST /v1/cluster/upgrade.
 func upgradeCluster(c *call, _ *struct{}) error {
 	v, err := c.Router.Cluster(c.ctx)
 	if err != nil {
@@ -67,14 +67,14 @@ func upgradeCluster(c *call, _ *struct{}) error {
 	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.Upgrade, Format: format.Version(diagnose.NewestFormat(&v))})
 }
 
-// setReturnWindow is PUT /v1/cluster/returns-for.
+// setReturnWindow handles PUT /v1/cluster/returns-for.
 func setReturnWindow(c *call, body *api.ReturnsForRequest) error {
 	result, err := c.Router.SetReturnsFor(c.ctx, time.Duration(body.Seconds)*time.Second, c.idempotencyKey, c.boolParam("dry_run"))
 	c.record.auditDetail = result
 	return c.writeJSONOrFail(result, err)
 }
 
-// changeCluster makes a change, and answers with what the cluster has to do then.
+// changeCluster applies a change to the cluster configuration, and responds with the cluster's pending operations.
 func (c *call) changeCluster(change clusterconfig.Change) error {
 	change.Key = c.idempotencyKey
 	err := c.Router.ChangeCluster(c.ctx, change)
@@ -89,7 +89,7 @@ func (c *call) changeCluster(change clusterconfig.Change) error {
 	return nil
 }
 
-// listTokens is GET /v1/cluster/tokens.
+// listTokens handles GET /v1/cluster/tokens.
 func listTokens(c *call) error {
 	list := api.Tokens{Tokens: []api.Token{}}
 	uses := c.History.Uses(c.ctx)
@@ -101,19 +101,32 @@ func listTokens(c *call) error {
 	return c.writeJSONOrFail(list, nil)
 }
 
-// toAPIToken shows a token without its hash.
+// toAPIToken converts a token for a response. It omits the token's hash.
 func toAPIToken(t *clusterconfig.Token) api.Token {
-	return api.Token{Name: t.Name, Role: api.Role(t.Role), SKUPrefix: t.SKUPrefix, RequestsPerSecond: int64(t.Limit), ExpiresAt: api.Time(t.Ends)}
+	return api.Token{
+		Name:              t.Name,
+		Role:              api.Role(t.Role),
+		SKUPrefix:         t.SKUPrefix,
+		RequestsPerSecond: int64(t.Limit),
+		ExpiresAt:         api.Time(t.Ends),
+	}
 }
 
-// putToken is PUT /v1/cluster/tokens/{token}.
+// putToken handles PUT /v1/cluster/tokens/{token}.
 func putToken(c *call, body *api.PutTokenRequest) error {
 	if c.hasIfMatch() {
 		c.addHeaderError(headerIfMatch, "is not supported for API tokens, which have no versions")
 		return c.validationError()
 	}
-	t := clusterconfig.Token{Name: c.pathArgs[0], Role: clusterconfig.Role(body.Role), SKUPrefix: body.SKUPrefix, Limit: int(body.RequestsPerSecond), Ends: int64(body.ExpiresAt)}
-	if t.Hash, _ = hex.DecodeString(body.SHA256); t.Hash != nil { // it was checked
+	t := clusterconfig.Token{
+		Name:      c.pathArgs[0],
+		Role:      clusterconfig.Role(body.Role),
+		SKUPrefix: body.SKUPrefix,
+		Limit:     int(body.RequestsPerSecond),
+		Ends:      int64(body.ExpiresAt),
+	}
+	t.Hash, _ = hex.DecodeString(body.SHA256) // The field was validated.
+	if t.Hash != nil {
 		c.record.auditDetail = map[string]bool{"new_secret": true}
 	}
 	op, status := clusterconfig.SetToken, http.StatusOK
@@ -123,7 +136,9 @@ func putToken(c *call, body *api.PutTokenRequest) error {
 	if !slices.ContainsFunc(c.Router.Agreed().Tokens, func(other clusterconfig.Token) bool { return other.Name == t.Name }) {
 		status = http.StatusCreated
 	}
-	if c.Access != nil && !c.Access.Required() && !c.hasClusterCertificate() && t.Role != roleAdmin { // while a cluster turns secure, clients get theirs first
+	// A client with a certificate is exempt, so that applications can get their tokens before authentication is
+	// turned on.
+	if c.Access != nil && !c.Access.Required() && !c.hasClusterCertificate() && t.Role != roleAdmin {
 		return &problems.Error{Code: problems.ChangeRefused, Detail: "authentication is still off, so this token would protect nothing: create a token with the role admin first"}
 	}
 	if err := c.changeToken(op, t); err != nil {
@@ -133,11 +148,12 @@ func putToken(c *call, body *api.PutTokenRequest) error {
 	return nil
 }
 
-// revokeToken is DELETE /v1/cluster/tokens/{token}.
+// revokeToken handles DELETE /v1/cluster/tokens/{token}.
 func revokeToken(c *call, _ *struct{}) error {
 	return c.writeNoContentOrFail(c.changeToken(clusterconfig.RevokeToken, clusterconfig.Token{Name: c.pathArgs[0]}))
 }
 
+// changeToken creates, updates or revokes a token in the cluster configuration.
 func (c *call) changeToken(op clusterconfig.Op, t clusterconfig.Token) error {
 	if err := c.requireTLSIfAvailable(); err != nil {
 		return err

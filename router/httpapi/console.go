@@ -12,14 +12,16 @@ import (
 	"stockade/router/httpapi/imports"
 )
 
-// consoleContentSecurityPolicy lets the page load only what this port serves, and nobody frame it.
+// consoleContentSecurityPolicy lets the console load resources only from this port, and forbids embedding it in
+// frames.
 const consoleContentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// writeTimeout is how long a viewer may take to read one Moment.
+// writeTimeout is how long a client may take to read one update of a stream, or the response to a long operation.
 const writeTimeout = 10 * time.Second
 
-// serveFrontPage is GET /: the console for browsers, a list of what there is for programs.
+// serveFrontPage handles GET /. Browsers get the console, and other clients get a JSON list of the admin port's
+// pages.
 func serveFrontPage(c *call) error {
 	if !c.wantsHTML() {
 		return c.writeJSONOrFail(adminPages, nil)
@@ -34,12 +36,12 @@ func serveFrontPage(c *call) error {
 	return nil
 }
 
-// serveConsoleFile is GET /console/*. It serves the console's assets, each page of the manual as an HTML
-// fragment, and the runbooks as Markdown too.
+// serveConsoleFile handles GET /console/*. It serves the console's assets, the import template, each page of the
+// manual as an HTML fragment, and the runbooks as Markdown too.
 func serveConsoleFile(c *call) {
 	if c.r.URL.Path == "/console/template.xlsx" {
 		c.w.Header().Set("Content-Type", "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet")
-		_ = imports.Template(c.w) // a client that left can't be told
+		_ = imports.Template(c.w) // A write error means that the client has disconnected.
 		return
 	}
 	files := console.Assets()
@@ -57,13 +59,13 @@ func serveConsoleFile(c *call) {
 	http.StripPrefix("/console/", http.FileServerFS(files)).ServeHTTP(c.w, c.r)
 }
 
-// serveConsoleStream is GET /console/stream: a Moment a second as server-sent events, until the viewer
-// leaves or the process stops.
+// serveConsoleStream handles GET /console/stream. It sends one server-sent event with the console's live data per
+// second, until the client disconnects or loses access, or the process stops.
 func serveConsoleStream(c *call) {
 	control := http.NewResponseController(c.w)
 	h := c.w.Header()
 	h.Set("Content-Type", eventStreamType)
-	h.Set("X-Accel-Buffering", "no") // for proxies
+	h.Set("X-Accel-Buffering", "no") // Proxies must not buffer the stream.
 	if err := control.SetReadDeadline(time.Time{}); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return
 	}
@@ -73,11 +75,15 @@ func serveConsoleStream(c *call) {
 		if err != nil || !c.isStillAuthorized() {
 			return
 		}
-		if m.Node, m.Demo = string(c.Node), c.Demo != nil; c.token != nil {
+		m.Node = string(c.Node)
+		m.Demo = c.Demo != nil
+		if c.token != nil {
 			m.Viewer = &api.Viewer{Name: c.token.Name, Role: api.Role(c.token.Role)}
 		}
-		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // without it the server's own applies
-		c.out = append(appendJSON(append(c.out[:0], "data: "...), m), "\n\n"...)
+		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // If this fails, the server's own deadline applies.
+		c.out = append(c.out[:0], "data: "...)
+		c.out = appendJSON(c.out, m)
+		c.out = append(c.out, "\n\n"...)
 		c.w.Write(c.out)
 		if control.Flush() != nil {
 			return

@@ -1,15 +1,15 @@
-// Package httpapi is the public HTTP contract: it turns requests into calls of
-// the router and the router's answers into documents, and decides nothing about
-// stock.
+// Package httpapi implements the public HTTP API. It translates requests into calls of the router, and the router's
+// results into JSON responses. It makes no decisions about stock.
 //
-// ports.go lists the operations of both ports, and who may do them (see access.go). What all requests have in common
-// stands in serve.go; how they are read in request.go, and answered in response.go or, when a shard decides, in
-// pending.go. Package input reads bodies into the types of package api, package problems has the words for everything
-// that can go wrong. The json package writes the answers, but for a reservation and the refusal for lack of stock
-// (encode.go).
+// The main parts are:
+//   - ports.go lists the operations of the data port and the admin port, with the role that each requires.
+//   - serve.go contains the steps that all requests share, and access.go checks their tokens.
+//   - request.go and params.go parse requests. Package input decodes bodies into the types of package api.
+//   - response.go writes responses, and async.go resumes a request when its shard has responded.
+//   - encode.go encodes the most frequent responses by hand. The json package encodes all others.
+//   - Package problems defines the error responses.
 //
-// The handlers are safe for concurrent use and start no goroutine, but to look up
-// reservations for tokens that are good for some SKUs only. What waits for a
-// shard can also be served by event loops, which get the answer when it is decided: see
-// app.ServeAsync. Nothing of a request is kept once it is answered.
+// The handlers are safe for concurrent use, and keep no data of a request after its response. Event loops can serve
+// the operations that only wait for a shard (see portHandler.ServeAsync). Such an operation starts a goroutine only
+// if it must look up a reservation for a token that is restricted to a SKU prefix.
 package httpapi

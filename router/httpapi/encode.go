@@ -10,17 +10,17 @@ import (
 	"stockade/router/api"
 )
 
-// The documents that most answers consist of are written by hand, in a sixth of the time that the
-// json package takes: a reservation, and the refusal for lack of stock. A test compares the two.
+// This file encodes the two most frequent responses by hand: a reservation, and the rejection for insufficient
+// stock. That takes a sixth of the time that the json package needs. Tests check that both produce the same bytes.
 
-// appendString appends a JSON string. Bytes that are not UTF-8, which the
-// decoder lets nobody send, are replaced.
+// appendString appends a JSON string. It replaces invalid UTF-8, which the decoder does not accept in requests
+// anyway.
 func appendString(b []byte, s string) []byte {
 	b, _ = jsontext.AppendQuote(b, s)
 	return b
 }
 
-// appendReservation appends a reservation as api.Reservation has it.
+// appendReservation appends a reservation in the JSON form of api.Reservation.
 func appendReservation(b []byte, ids allocator.IDMark, r *allocator.Reservation) []byte {
 	b = append(b, `{"id":"`...)
 	b = ids.AppendFormat(b, r.ID)
@@ -29,7 +29,7 @@ func appendReservation(b []byte, ids allocator.IDMark, r *allocator.Reservation)
 	b = appendLines(append(b, `","lines":`...), r.Lines)
 	b = appendOptionalString(b, `,"buyer_id":`, r.BuyerID)
 	b = appendOptionalString(b, `,"reference":`, r.Reference)
-	if r.Created != 0 { // else see api.LateReturn
+	if r.Created != 0 { // A purged reservation has no times (see api.LateReturn).
 		b = appendTime(b, `,"created_at":`, r.Created)
 		b = appendTime(b, `,"expires_at":`, r.Expires)
 	}
@@ -75,7 +75,7 @@ func appendLines(b []byte, lines []allocator.Line) []byte {
 	return append(b, ']')
 }
 
-// appendOptionalString appends a string field unless it is empty.
+// appendOptionalString appends a string field unless its value is empty. name includes the comma, quotes and colon.
 func appendOptionalString(b []byte, name, value string) []byte {
 	if value == "" {
 		return b
@@ -83,14 +83,14 @@ func appendOptionalString(b []byte, name, value string) []byte {
 	return appendString(append(b, name...), value)
 }
 
-// appendTime appends a time field.
+// appendTime appends a timestamp field. name includes the comma, quotes and colon.
 func appendTime(b []byte, name string, at allocator.Millis) []byte {
 	b = append(append(b, name...), '"')
 	b, _ = api.Time(at).AppendText(b)
 	return append(b, '"')
 }
 
-// appendOptionalNumber appends a number field unless there is none.
+// appendOptionalNumber appends a number field unless n is nil. name includes the comma, quotes and colon.
 func appendOptionalNumber(b []byte, name string, n *int64) []byte {
 	if n == nil {
 		return b
@@ -98,8 +98,8 @@ func appendOptionalNumber(b []byte, name string, n *int64) []byte {
 	return strconv.AppendInt(append(b, name...), *n, 10)
 }
 
-// appendProblem appends a problem as api.Problem has it. By hand it writes those of refusals for
-// lack of stock: at the end of a sale nearly every request gets one.
+// appendProblem appends a problem in the JSON form of api.Problem. It encodes simple problems by hand, because
+// nearly every request at the end of a flash sale is rejected for insufficient stock.
 func appendProblem(b []byte, p *api.Problem) []byte {
 	if p.Shard != nil || p.Since != 0 || p.Reservation != nil || len(p.Errors)+len(p.Shortages)+len(p.Shards) > 0 {
 		return appendJSON(b, p)
@@ -117,8 +117,8 @@ func appendProblem(b []byte, p *api.Problem) []byte {
 	return append(b, '}')
 }
 
-// appendJSON appends any other document of package api. These types can
-// always be written, so that a failure is a fault of the program.
+// appendJSON appends v, encoded by the json package. It panics if that fails, because all response types can be
+// encoded.
 func appendJSON(b []byte, v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {
@@ -127,7 +127,7 @@ func appendJSON(b []byte, v any) []byte {
 	return append(b, text...)
 }
 
-// appendBatchSuccess appends the result of a batch's item that went well.
+// appendBatchSuccess appends the result of a batch item that succeeded.
 func appendBatchSuccess(b []byte, status int, ids allocator.IDMark, res *allocator.Result) []byte {
 	b = strconv.AppendInt(append(b, `{"status":`...), int64(status), 10)
 	if res.Replayed {
@@ -137,7 +137,7 @@ func appendBatchSuccess(b []byte, status int, ids allocator.IDMark, res *allocat
 	return append(b, '}')
 }
 
-// appendBatchFailure appends the result of a batch's item that did not.
+// appendBatchFailure appends the result of a batch item that failed.
 func appendBatchFailure(b []byte, p *api.Problem) []byte {
 	b = strconv.AppendInt(append(b, `{"status":`...), int64(p.Status), 10)
 	b = appendProblem(append(b, `,"problem":`...), p)

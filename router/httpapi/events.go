@@ -18,15 +18,16 @@ const (
 	eventStreamType = "text/event-stream"
 	ndjsonType      = "application/x-ndjson"
 
-	// eventHeartbeatInterval is how often a stream without events tells that it is alive, and how far it is.
+	// eventHeartbeatInterval is how often an idle stream sends its cursor, which also shows that it is alive.
 	eventHeartbeatInterval = 15 * time.Second
-	// eventWriteTimeout is how long a client may take nothing: then it is cut off, and can come back.
+	// eventWriteTimeout is how long a client may read nothing before it is disconnected. It can then resume from
+	// its cursor.
 	eventWriteTimeout = time.Minute
-	// eventFlushBytes is how much is written at once.
+	// eventFlushBytes is the amount of buffered output above which the stream is flushed.
 	eventFlushBytes = 64 << 10
 )
 
-// eventTypes are the names of the kinds.
+// eventTypes maps the ledger's event kinds to their names in the API.
 var eventTypes = map[allocator.EventKind]api.EventType{
 	allocator.EventReserved:     api.EventReserved,
 	allocator.EventConfirmed:    api.EventConfirmed,
@@ -59,22 +60,25 @@ var eventTypes = map[allocator.EventKind]api.EventType{
 	allocator.EventSKU:          api.EventSKU,
 }
 
-// streamEvents is GET /v1/events.
+// streamEvents handles GET /v1/events.
 func streamEvents(c *call) error {
 	if err := c.validationError(); err != nil {
 		return err
 	}
 	after := c.query.Get("after")
-	if last, given := c.singleHeader("Last-Event-Id"); given { // a browser that comes back
+	if last, given := c.singleHeader("Last-Event-Id"); given { // A browser sends this header when it reconnects.
 		after = last
 	}
 	w := &eventWriter{
-		call: c, connection: http.NewResponseController(c.w), skuFilter: allocator.SKU(c.query.Get("sku")),
-		useSSE: strings.Contains(c.r.Header.Get("Accept"), eventStreamType), isFirstReleaseClient: isFirstReleaseGoClient(c.r.Header),
+		call:                 c,
+		connection:           http.NewResponseController(c.w),
+		skuFilter:            allocator.SKU(c.query.Get("sku")),
+		useSSE:               strings.Contains(c.r.Header.Get("Accept"), eventStreamType),
+		isFirstReleaseClient: isFirstReleaseGoClient(c.r.Header),
 	}
 	err := c.Router.Events(c.ctx, after, w.writePages)
 	if c.status != 0 {
-		return nil // the client comes back, and then hears what is wrong
+		return nil // The response has begun. The client gets the error when it reconnects.
 	}
 	if err != nil && w.useSSE && isBrowserEventSource(c.r.Header) {
 		p := problems.Describe(err, problems.Origin{IDs: c.idCodec, Op: c.operationName()})
@@ -85,20 +89,16 @@ func streamEvents(c *call) error {
 	return err
 }
 
-// isBrowserEventSource reports whether a request comes from the EventSource of a browser. Other programs see the status of an
-// answer. They don't send both of these, nor does fetch in a page, unless it is told to use no cache.
+// isBrowserEventSource reports whether a request comes from a browser's EventSource, which cannot see the
+// response's status. Other clients do not send both of the headers that it checks. The exception is fetch with the
+// cache disabled.
 func isBrowserEventSource(h http.Header) bool {
 	return h.Get("Sec-Fetch-Mode") != "" && h.Get("Cache-Control") == "no-cache"
 }
 
-// isFirstReleaseGoClient reports whether a request comes from the Go client of the first release. It ends at events that have neither a
-// reservation nor a SKU, and is the only one that sends no Accept.
-func isFirstReleaseGoClient(h http.Header) bool {
-	return h.Get("Accept") == "" && strings.HasPrefix(h.Get("User-Agent"), "Go-http-client/")
-}
-
-// writeProblemEvent is an answer that says what is wrong, for an EventSource: after any status but 200 it would never
-// come back, and the page would not learn why. It begins with the present if its cursor is too old.
+// writeProblemEvent reports a problem to an EventSource as an event with status 200. After any other status, the
+// browser would not reconnect and the page would not learn the reason. If the cursor is too old, the event also
+// resets the cursor, so that the next connection starts with a snapshot of the current state.
 func (w *eventWriter) writeProblemEvent(p *api.Problem) error {
 	w.code = p.Code
 	w.writeHeader()
@@ -113,21 +113,22 @@ func (w *eventWriter) writeProblemEvent(p *api.Problem) error {
 	return w.flush()
 }
 
-// errStreamClosed ends a stream.
+// errStreamClosed is returned by writePages to end the stream.
 var errStreamClosed = errors.New("event stream closed")
 
 // eventWriter writes a stream of events.
 type eventWriter struct {
 	*call
 	connection           *http.ResponseController
-	skuFilter            allocator.SKU // "": all
-	useSSE               bool          // else a JSON document a line
-	isFirstReleaseClient bool          // see isFirstReleaseGoClient
-	caughtUp             bool          // the client was told that it has got all that there was
+	skuFilter            allocator.SKU // If skuFilter is not empty, only events of this SKU are sent.
+	useSSE               bool          // The format is server-sent events instead of NDJSON.
+	isFirstReleaseClient bool          // See isFirstReleaseGoClient.
+	caughtUp             bool          // At the last heartbeat, the initial snapshot was complete.
 	lastWrite            time.Time
 }
 
-// writePages writes the events of some pages.
+// writePages sends the events of the pages that the client may see, and advances the cursor. If there is nothing to
+// send, it sends a heartbeat when one is due or when the initial snapshot has just ended.
 func (w *eventWriter) writePages(cursor *router.EventCursor, pages []*router.EventPage) error {
 	select {
 	case <-w.Ending:
@@ -159,14 +160,15 @@ func (w *eventWriter) writePages(cursor *router.EventCursor, pages []*router.Eve
 			}
 		}
 	}
-	if caughtUp := cursor.Follows(); len(w.out) == 0 && (caughtUp != w.caughtUp || time.Since(w.lastWrite) >= eventHeartbeatInterval) {
+	caughtUp := cursor.Follows()
+	if len(w.out) == 0 && (caughtUp != w.caughtUp || time.Since(w.lastWrite) >= eventHeartbeatInterval) {
 		w.caughtUp = caughtUp
 		w.appendCursor(cursor)
 	}
 	return w.flush()
 }
 
-// writeHeader writes the header.
+// writeHeader sends the status and the headers of the stream.
 func (w *eventWriter) writeHeader() {
 	w.status, w.out = http.StatusOK, w.out[:0]
 	h := w.headerWithDefaults()
@@ -174,23 +176,28 @@ func (w *eventWriter) writeHeader() {
 	if w.useSSE {
 		h[headerContentType] = []string{eventStreamType}
 	}
-	h["X-Accel-Buffering"] = []string{"no"} // proxies must pass events on at once
+	h["X-Accel-Buffering"] = []string{"no"} // Proxies must not buffer the stream.
 	w.w.WriteHeader(http.StatusOK)
 }
 
-// appendEvent adds an event.
+// appendEvent adds an event to the output buffer. text is the result of encodeEvent.
 func (w *eventWriter) appendEvent(cursor *router.EventCursor, e *events.Event, text []byte) {
 	if !w.useSSE {
 		w.out, _ = cursor.AppendText(append(w.out, `{"cursor":"`...))
-		w.out = append(append(append(w.out, `",`...), text...), '\n')
+		w.out = append(w.out, `",`...)
+		w.out = append(w.out, text...)
+		w.out = append(w.out, '\n')
 		return
 	}
 	w.out, _ = cursor.AppendText(append(w.out, "id: "...))
 	w.out = append(append(w.out, "\nevent: "...), eventTypes[e.Kind]...)
-	w.out = append(append(append(w.out, "\ndata: {"...), text...), "\n\n"...)
+	w.out = append(w.out, "\ndata: {"...)
+	w.out = append(w.out, text...)
+	w.out = append(w.out, "\n\n"...)
 }
 
-// appendCursor tells how far the stream is. In a browser it causes no event.
+// appendCursor adds a heartbeat, which contains only the cursor, to the output buffer. A browser fires no event for
+// it.
 func (w *eventWriter) appendCursor(cursor *router.EventCursor) {
 	if w.useSSE {
 		w.out, _ = cursor.AppendText(append(w.out, "id: "...))
@@ -206,15 +213,16 @@ func (w *eventWriter) flush() error {
 		return nil
 	}
 	w.lastWrite = time.Now()
-	if err := w.connection.SetWriteDeadline(w.lastWrite.Add(eventWriteTimeout)); err != nil && !errors.Is(err, http.ErrNotSupported) {
+	err := w.connection.SetWriteDeadline(w.lastWrite.Add(eventWriteTimeout))
+	if err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return err
 	}
-	_, err := w.w.Write(w.out)
+	_, err = w.w.Write(w.out)
 	w.out = w.out[:0]
 	return errors.Join(err, w.connection.Flush())
 }
 
-// eventInvolvesSKU reports whether an event is about a SKU.
+// eventInvolvesSKU reports whether an event is about the SKU, or about a reservation that includes it.
 func eventInvolvesSKU(e *events.Event, sku allocator.SKU) bool {
 	for i := range e.Reservation.Lines {
 		if e.Reservation.Lines[i].SKU == sku {
@@ -224,12 +232,12 @@ func eventInvolvesSKU(e *events.Event, sku allocator.SKU) bool {
 	return e.SKU.SKU == sku
 }
 
-// carriesOnlyReceipt reports whether events of a kind have an api.Receipt instead of a reservation.
+// carriesOnlyReceipt reports whether events of this kind contain an api.Receipt instead of a reservation.
 func carriesOnlyReceipt(k allocator.EventKind) bool {
 	return k == allocator.EventShippedLate || k == allocator.EventReady || k == allocator.EventExchanged
 }
 
-// isVisibleToClient reports whether the client can read an event, and its token is good for it.
+// isVisibleToClient reports whether the client can decode the event, and whether its token covers the event's SKUs.
 func (w *eventWriter) isVisibleToClient(e *events.Event) bool {
 	if w.isFirstReleaseClient && (carriesOnlyReceipt(e.Kind) || e.Kind == allocator.EventBuyerErased) {
 		return false
@@ -243,12 +251,13 @@ func (w *eventWriter) isVisibleToClient(e *events.Event) bool {
 	return w.authorizeReservation(&e.Reservation) == nil
 }
 
-// encodeEvent writes an event as api.Event has it, but for the cursor and the brace before it. Its id has
-// the cluster, because positions begin anew when a backup is restored into another one.
+// encodeEvent returns the JSON form of api.Event without the opening brace and the cursor. The event's ID includes
+// the cluster, because log positions start over when a backup is restored into another cluster.
 func (w *eventWriter) encodeEvent(cluster uint32, shard allocator.ShardID, e *events.Event) []byte {
 	b := append(make([]byte, 0, 512), `"id":"`...)
 	if e.Kind == allocator.EventReservation || e.Kind == allocator.EventSKU {
-		b = append(b, "present-"...) // the entry at this position has events of its own
+		// A snapshot event must not have the ID of a real event at the same position.
+		b = append(b, "present-"...)
 	}
 	b = fmt.Appendf(b, "%08x-%d-%d-%d", cluster, shard, e.At.Index, e.At.Number)
 	b = append(append(b, `","type":"`...), eventTypes[e.Kind]...)
@@ -265,24 +274,28 @@ func (w *eventWriter) encodeEvent(cluster uint32, shard allocator.ShardID, e *ev
 	sku := router.Summary(&e.SKU)
 	data := &api.EventData{SKU: &sku, Change: int64(e.Change), Reference: e.Reference}
 	if e.Kind == allocator.EventSKULow || e.Kind == allocator.EventSKUBack {
-		data.Change, data.Left = 0, data.Change
+		data.Left = data.Change
+		data.Change = 0
 	}
 	b = appendJSON(append(b, `,"data":`...), data)
 	return append(b, '}')
 }
 
-// appendReceiptData writes what an event tells of a sale that may have no record. Programs of earlier versions know only returns,
-// and take every other reservation for a whole one.
+// appendReceiptData appends the data of an event about a sale whose record may have been purged. Only a return also
+// gets a reservation field. Clients of earlier releases expect that field for returns, but would mistake it for a
+// complete reservation in other events.
 func (w *eventWriter) appendReceiptData(b []byte, e *events.Event) []byte {
 	sale := router.Document(w.idCodec, &e.Reservation)
 	comma := ""
 	if e.Kind == allocator.EventReturnedLate {
 		returned := allocator.Reservation{ID: e.Reservation.ID, Status: e.Reservation.Status, Lines: e.Reservation.Lines}
-		b, comma = appendReservation(append(b, `"reservation":`...), w.idCodec, &returned), ","
+		b = appendReservation(append(b, `"reservation":`...), w.idCodec, &returned)
+		comma = ","
 	}
 	if len(sale.Shipped)+len(sale.Returned) > 0 || carriesOnlyReceipt(e.Kind) {
 		b = appendJSON(append(append(b, comma...), `"receipt":`...), &api.Receipt{
-			ID: sale.ID, Lines: sale.Lines, Shipped: sale.Shipped, Returned: sale.Returned, Backordered: sale.Backordered, ReadyAt: sale.ReadyAt,
+			ID: sale.ID, Lines: sale.Lines, Shipped: sale.Shipped, Returned: sale.Returned,
+			Backordered: sale.Backordered, ReadyAt: sale.ReadyAt,
 		})
 	}
 	return b

@@ -15,13 +15,15 @@ import (
 
 const csvType = "text/csv"
 
-// exportSKUs is GET /v1/skus for who wants a table: all SKUs of a selection. When it fails in the middle the
-// connection breaks.
+// exportSKUs handles GET /v1/skus for clients that accept CSV, and streams all selected SKUs. If the export fails
+// after the response has begun, exportSKUs aborts the connection, so that the client notices that the file is
+// incomplete.
 func exportSKUs(c *call, s router.Selection) error {
-	c.ctx = c.r.Context()                                  // it takes as long as it needs
-	zone, _ := time.LoadLocation(c.query.Get("time_zone")) // it was checked; without one it is UTC
+	c.ctx = c.r.Context()                                  // An export has no timeout.
+	zone, _ := time.LoadLocation(c.query.Get("time_zone")) // The parameter was validated. The default is UTC.
 	table := csv.NewWriter(downloadWriter{c, http.NewResponseController(c.w), csvType + "; charset=utf-8", "skus.csv"})
-	// A shard rejects counts from before it recorded the times of movements, which an older format may not do yet.
+	// Older formats may not record the times of stock movements, and a shard rejects a timed count from before it
+	// did.
 	withExportTime := c.Router.Agreed().Format >= format.Rules
 	err := table.Write(imports.Headings())
 	err = cmp.Or(err, c.Router.EachPage(c.ctx, s, func(rows []allocator.SKUSummary) error {
@@ -30,7 +32,7 @@ func exportSKUs(c *call, s router.Selection) error {
 			if withExportTime {
 				exportedAt = api.TimeOf(s.AsOf)
 			}
-			_ = table.Write(imports.Cells(new(s.SKU()), exportedAt, zone)) // the table keeps the error
+			_ = table.Write(imports.Cells(new(s.SKU()), exportedAt, zone)) // table.Error reports a failure.
 		}), table.Error())
 	}))
 	if err == nil {

@@ -18,23 +18,26 @@ import (
 )
 
 const (
-	defaultHistoryRange    = 24 * time.Hour // that is told when nothing else is asked for
-	maxAutoStepRows        = 4000           // at most, by the choice of the step
-	maxHistoryRows         = 100_000        // rows, whatever is asked for: the seconds of a day
+	defaultHistoryRange = 24 * time.Hour // defaultHistoryRange applies if the request has no since parameter.
+	// A step is chosen automatically so that the response has at most this many rows.
+	maxAutoStepRows = 4000
+	// maxHistoryRows limits a response with an explicit step, and allows one day in steps of a second.
+	maxHistoryRows         = 100_000
 	defaultAuditLogRange   = 60 * 24 * time.Hour
-	maxHistoryAuditEntries = 1000 // of the diary that a history has: the newest
+	maxHistoryAuditEntries = 1000 // A history includes only the newest entries of the audit log.
 )
 
-// historySteps are the steps of which one is chosen when none is asked for.
+// historySteps are the row intervals from which one is chosen if the request has no step parameter.
 var historySteps = []time.Duration{time.Second, 10 * time.Second, time.Minute, 10 * time.Minute, time.Hour}
 
-// parseTimeRange reads the parameters since and until.
+// parseTimeRange reads the parameters since and until. By default, the range ends now and has the given length. The
+// error includes all validation errors of the request.
 func (c *call) parseTimeRange(defaultLength time.Duration) (s history.Span, err error) {
 	now := api.TimeOf(time.Now().Add(time.Second))
 	to, from := now, api.Time(0)
 	for name, at := range map[string]*api.Time{"since": &from, "until": &to} {
 		if c.query.Has(name) {
-			_ = at.UnmarshalText([]byte(c.query.Get(name))) // it was checked
+			_ = at.UnmarshalText([]byte(c.query.Get(name))) // The parameter was validated.
 		}
 	}
 	if from == 0 {
@@ -46,14 +49,15 @@ func (c *call) parseTimeRange(defaultLength time.Duration) (s history.Span, err 
 	return history.Span{From: int64(from) / 1000, To: (int64(to) + 999) / 1000}, c.validationError()
 }
 
-// getSalesHistory is GET /v1/skus/{sku}/history.
+// getSalesHistory handles GET /v1/skus/{sku}/history.
 func getSalesHistory(c *call) error {
 	span, err := c.parseTimeRange(defaultHistoryRange)
 	if err != nil {
 		return err
 	}
 	length := time.Duration(span.To-span.From) * time.Second
-	if span.Step, _ = time.ParseDuration(c.query.Get("step") + "s"); span.Step == 0 {
+	span.Step, _ = time.ParseDuration(c.query.Get("step") + "s")
+	if span.Step == 0 {
 		at := slices.IndexFunc(historySteps, func(step time.Duration) bool { return length/step <= maxAutoStepRows })
 		span.Step = historySteps[max(at, 0)]
 	} else if length/span.Step > maxHistoryRows {
@@ -64,24 +68,38 @@ func getSalesHistory(c *call) error {
 	if err != nil {
 		return err
 	}
-	current, rowQuery := stock.SKU(), span
-	if rowQuery.SKU = current.SKU; length/time.Second <= maxHistoryRows {
-		rowQuery.Step = time.Second // in which it was sold out
+	current := stock.SKU()
+	rowQuery := span
+	rowQuery.SKU = current.SKU
+	if length/time.Second <= maxHistoryRows {
+		rowQuery.Step = time.Second // This yields the exact second in which the SKU sold out.
 	}
 	rows, unreachable := c.History.Levels(c.ctx, rowQuery, current)
-	entries, _ := c.History.Notes(c.ctx, history.Notes{From: span.From, Before: history.MarkAt(span.To * 1000), SKU: current.SKU, Wide: !c.isRestrictedToPrefix(), Most: maxHistoryAuditEntries})
-	if c.isRestrictedToPrefix() { // others may be about further SKUs
+	entries, _ := c.History.Notes(c.ctx, history.Notes{
+		From:   span.From,
+		Before: history.MarkAt(span.To * 1000),
+		SKU:    current.SKU,
+		Wide:   !c.isRestrictedToPrefix(),
+		Most:   maxHistoryAuditEntries,
+	})
+	if c.isRestrictedToPrefix() { // Entries with another target may reveal other SKUs.
 		entries = slices.DeleteFunc(entries, func(n history.Note) bool { return n.Target["sku"] != current.SKU })
 	}
 	h := api.History{
-		SKU: current.SKU, Since: api.Time(span.From * 1000), Until: api.Time(span.To * 1000), StepSeconds: int64(span.Step / time.Second),
-		Data: append([]api.HistoryRow{}, rows...), Notes: toAPIAuditEntries(entries), Silent: append([]string{}, unreachable...),
+		SKU:         current.SKU,
+		Since:       api.Time(span.From * 1000),
+		Until:       api.Time(span.To * 1000),
+		StepSeconds: int64(span.Step / time.Second),
+		Data:        append([]api.HistoryRow{}, rows...),
+		Notes:       toAPIAuditEntries(entries),
+		Silent:      append([]string{}, unreachable...),
 	}
-	h.SoldOutAt, h.Data = firstSoldOutAt(h.Data), history.Sum(h.Data, span.Step)
+	h.SoldOutAt = firstSoldOutAt(h.Data)
+	h.Data = history.Sum(h.Data, span.Step)
 	return c.writeJSONOrFail(&h, nil)
 }
 
-// listAuditLog is GET /v1/diary.
+// listAuditLog handles GET /v1/diary.
 func listAuditLog(c *call) error {
 	span, err := c.parseTimeRange(defaultAuditLogRange)
 	if err != nil {
@@ -90,7 +108,8 @@ func listAuditLog(c *call) error {
 	limit := c.pageSize()
 	query := history.Notes{From: span.From, Before: history.MarkAt(span.To * 1000), SKU: c.query.Get("sku"), Most: limit + 1}
 	if cursor := c.query.Get("cursor"); cursor != "" {
-		if query.Before, err = base64.RawURLEncoding.DecodeString(cursor); err != nil || len(query.Before) < len(history.MarkAt(0)) {
+		query.Before, err = base64.RawURLEncoding.DecodeString(cursor)
+		if err != nil || len(query.Before) < len(history.MarkAt(0)) {
 			c.addParamError("cursor", "must be the next_cursor value of a previous page")
 			return c.validationError()
 		}
@@ -106,7 +125,8 @@ func listAuditLog(c *call) error {
 	return c.writeJSONOrFail(&page, nil)
 }
 
-// toAPIAuditEntries has the oldest note first. Of the attempts of a request that nobody knows the outcome of it has the first.
+// toAPIAuditEntries converts audit log entries, which are sorted newest first, and returns them oldest first. If
+// several attempts of one request had an unknown outcome, it keeps only the first.
 func toAPIAuditEntries(entries []history.Note) []api.Note {
 	converted, seen := make([]api.Note, 0, len(entries)), make(map[string]bool)
 	for i := range slices.Backward(entries) {
@@ -119,14 +139,24 @@ func toAPIAuditEntries(entries []history.Note) []api.Note {
 }
 
 func toAPIAuditEntry(n *history.Note) api.Note {
-	d := api.Note{At: api.Time(n.At), Operation: n.Op, Target: n.Target, Who: n.Who, RequestID: n.ID, Before: n.Before, After: n.After, Detail: n.Detail, Unknown: n.Unknown != ""}
+	d := api.Note{
+		At:        api.Time(n.At),
+		Operation: n.Op,
+		Target:    n.Target,
+		Who:       n.Who,
+		RequestID: n.ID,
+		Before:    n.Before,
+		After:     n.After,
+		Detail:    n.Detail,
+		Unknown:   n.Unknown != "",
+	}
 	if d.Target == nil {
 		d.Target = map[string]string{}
 	}
 	return d
 }
 
-// appendToAuditLog keeps what an administrator has done, and what is another one after it.
+// appendToAuditLog records the request in the audit log, with the old and new values of the fields that it changed.
 func (c *call) appendToAuditLog(before, after any) {
 	target := make(map[string]string)
 	for i, name := range c.route.pathParams {
@@ -138,17 +168,29 @@ func (c *call) appendToAuditLog(before, after any) {
 		}
 		return appendJSON(nil, document)
 	}
+	// If the outcome is unknown, attemptKey identifies the attempts of the same request.
 	attemptKey := ""
 	if c.status == http.StatusGatewayTimeout {
 		attemptKey = fmt.Sprint(c.operationName(), target, cmp.Or(c.idempotencyKey, c.requestID()))
 	}
 	c.History.Note(history.Note{
-		ID: c.requestID(), At: c.record.startedAt.UnixMilli(), Op: c.operationName(), Target: target, Who: c.clientName(), Before: encode(before), After: encode(after), Detail: encode(c.record.auditDetail), Unknown: attemptKey,
+		ID:      c.requestID(),
+		At:      c.record.startedAt.UnixMilli(),
+		Op:      c.operationName(),
+		Target:  target,
+		Who:     c.clientName(),
+		Before:  encode(before),
+		After:   encode(after),
+		Detail:  encode(c.record.auditDetail),
+		Unknown: attemptKey,
 	})
 }
 
-// recordInSalesHistory counts the answer to a request for some SKUs. A refusal that names one of them counts for that one, and a
-// reservation for what it took. wanted is nil if it was another request.
+// recordInSalesHistory counts the response to a reserve request in the sales history. It does nothing if req is nil
+// or a SKU was not found.
+//
+// A rejection that names a SKU counts for that SKU. A reservation counts for the SKUs that it contains. Any other
+// response counts for all SKUs in the request.
 func (c *call) recordInSalesHistory(req *api.ReserveRequest, code string, outcome *router.Outcome) {
 	if req == nil || code == allocator.CodeSKUNotFound.String() {
 		return

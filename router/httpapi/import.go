@@ -15,10 +15,11 @@ import (
 	"stockade/router/stockfile"
 )
 
+// importParameters are the query parameters of POST /v1/skus/import.
 var importParameters = slices.Concat([]string{"plan"}, imports.Parameters, stockfile.Parameters)
 
-// importSKUs is POST /v1/skus/import: it does what a file says of each SKU, and answers with a line for each, or with a
-// summary. What is wrong with one row does not keep the others.
+// importSKUs handles POST /v1/skus/import. It applies each row of a stock file, and responds with one NDJSON line
+// per row or with a JSON summary. An invalid row does not affect the other rows.
 func importSKUs(c *call) error {
 	im, err := readImportRequest(c)
 	if err != nil {
@@ -40,9 +41,12 @@ func importSKUs(c *call) error {
 		im.Do(c.ctx)
 		results = im.Results()
 	}
-	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(streamIdleTimeout)) // the time for an answer may be over
+	// The original write deadline may have passed.
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(streamIdleTimeout))
 	summary := im.Summary(results)
-	if summary.DryRun, summary.Plan = dryRun, plan; !dryRun {
+	summary.DryRun = dryRun
+	summary.Plan = plan
+	if !dryRun {
 		c.record.auditDetail = newImportAuditDetail(im, summary, results)
 	}
 	if strings.Contains(c.r.Header.Get("Accept"), jsonType) {
@@ -56,26 +60,33 @@ func importSKUs(c *call) error {
 	return nil
 }
 
-// readImportRequest reads the file, and what shall be done with it.
+// readImportRequest reads the parameters and the stock file of an import request.
 func readImportRequest(c *call) (*imports.Import, error) {
 	im, conflicts := imports.New(c.query.Get)
-	im.Router, im.Plain, c.fieldErrors = c.Router, c.decoder.Plain, append(c.fieldErrors, conflicts...)
+	im.Router = c.Router
+	im.Plain = c.decoder.Plain
+	c.fieldErrors = append(c.fieldErrors, conflicts...)
 	c.r.Body = struct {
 		io.Reader
 		io.Closer
 	}{uploadReader{c.r.Body, http.NewResponseController(c.w)}, c.r.Body}
 	value, _ := c.singleHeader(headerContentType)
-	mediaType, params, _ := mime.ParseMediaType(value) // the file tells what it is
+	// Any media type is accepted, because the file format is detected from the content.
+	mediaType, params, _ := mime.ParseMediaType(value)
 	if strings.HasPrefix(mediaType, "multipart/") {
 		c.addHeaderError(headerContentType, "must not be a multipart form: send the file as the request body (with curl, use --data-binary @FILE)")
 	}
 	if !c.readBody() || c.validationError() != nil {
 		return nil, c.validationError()
 	}
-	err := im.Read(c.body, c.query.Get, stockfile.Options{Charset: params["charset"], Language: c.r.Header.Get("Accept-Language"), Exists: func(sku string) bool {
-		_, err := c.Router.AtAnchor(c.ctx, sku)
-		return err == nil
-	}})
+	err := im.Read(c.body, c.query.Get, stockfile.Options{
+		Charset:  params["charset"],
+		Language: c.r.Header.Get("Accept-Language"),
+		Exists: func(sku string) bool {
+			_, err := c.Router.AtAnchor(c.ctx, sku)
+			return err == nil
+		},
+	})
 	if err == nil {
 		return im, nil
 	}
@@ -87,7 +98,7 @@ func readImportRequest(c *call) (*imports.Import, error) {
 	return nil, &problems.Unread{Cause: c.validationError(), Reading: &im.File.Reading}
 }
 
-// importAuditDetail is what the log and the diary say of an import.
+// importAuditDetail describes an import in the log and the audit log.
 type importAuditDetail struct {
 	Created  int    `json:"created"`
 	Changed  int    `json:"changed,omitzero"`

@@ -16,12 +16,11 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// opNone counts requests that no route answers.
+// opNone is the operation label for requests that match no route.
 const opNone = "none"
 
-// Metrics counts what the handlers do. One Metrics serves all handlers of a
-// process. Its labels are bounded: operations are the routes', codes the rows of
-// the table of problems.
+// Metrics holds the Prometheus metrics of the HTTP API. All handlers of a process share one Metrics. The label
+// values are bounded, because operations come from the route tables and codes from package problems.
 type Metrics struct {
 	requests   *prometheus.CounterVec
 	batchItems *prometheus.CounterVec
@@ -29,11 +28,11 @@ type Metrics struct {
 	inFlight   prometheus.Gauge
 	panics     prometheus.Counter
 
-	reserved, soldOut, rejected, failed atomic.Uint64 // see Reservations
+	reserved, soldOut, rejected, failed atomic.Uint64 // These count the responses to reserve requests.
 }
 
-// NewMetrics registers the metrics. It panics when they are registered already,
-// which is a fault of the wiring.
+// NewMetrics creates and registers the metrics. It panics if they are already registered, which is a programming
+// error.
 func NewMetrics(reg prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -63,15 +62,15 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	return m
 }
 
-// A client that went away before its answer counts as this in metrics, with the
-// status that nginx has made usual. Nobody is ever told.
+// These values appear in the metrics for responses that are not problems. A request whose client disconnected
+// before the response counts with status 499, as in nginx. No client ever receives that status.
 const (
-	codeOK           = "ok" // no problem
+	codeOK           = "ok"
 	statusClientGone = 499
 	codeClientGone   = "client-gone"
 )
 
-// recordRequest counts an answered request.
+// recordRequest counts a finished request and records its duration. r is nil if the request matched no route.
 func (m *Metrics) recordRequest(r *endpoint, status int, code string, took time.Duration) {
 	if r != nil && r.op == opReserve {
 		m.countReservations(code, 1)
@@ -88,30 +87,32 @@ func (m *Metrics) recordRequest(r *endpoint, status int, code string, took time.
 	r.responses.counter(m.requests, requestOutcome{status, code}).Inc()
 }
 
-// requestOutcome is how a request ended.
+// requestOutcome is the HTTP status and the error code with which a request ended.
 type requestOutcome struct {
 	status int
 	code   string
 }
 
-// responseCounters counts the answers of one operation. It remembers their series, because
-// finding one by three labels shows in a profile. It is safe for concurrent use.
+// responseCounters holds the request counters of one operation. It caches them, because looking up a counter by
+// three labels takes noticeable CPU time. It is safe for concurrent use.
 type responseCounters struct {
 	op string
 
 	mu     sync.RWMutex
-	series map[requestOutcome]prometheus.Counter // as many as there are codes
+	series map[requestOutcome]prometheus.Counter // The number of error codes bounds its size.
 }
 
-// newResponseCounters makes the series of the answers that alerts look for, those of sales with 5xx:
-// rate() does not see the first step of a counter that did not exist before it.
+// newResponseCounters returns the counters of an endpoint. For operations of the sell role, it creates the series
+// of 5xx responses in advance. Alerts watch those series, and rate() misses the first increase of a series that did
+// not exist before.
 func newResponseCounters(r *endpoint, m *Metrics) *responseCounters {
 	counters := &responseCounters{op: r.op, series: make(map[requestOutcome]prometheus.Counter)}
 	if r.role != roleSell {
 		return counters
 	}
 	for _, p := range problems.All() {
-		if p.Status >= http.StatusInternalServerError && p.Code != problems.NotReady && p.Code != problems.NotLive { // those two are for probes
+		// Probes return these two codes.
+		if p.Status >= http.StatusInternalServerError && p.Code != problems.NotReady && p.Code != problems.NotLive {
 			counters.counter(m.requests, requestOutcome{p.Status, p.Code})
 			if r.body == bodyBatch {
 				m.batchItems.WithLabelValues(r.op, p.Code)
@@ -121,6 +122,7 @@ func newResponseCounters(r *endpoint, m *Metrics) *responseCounters {
 	return counters
 }
 
+// counter returns the counter for an outcome, and creates it in vec on first use.
 func (r *responseCounters) counter(vec *prometheus.CounterVec, outcome requestOutcome) prometheus.Counter {
 	r.mu.RLock()
 	c, ok := r.series[outcome]
@@ -135,7 +137,7 @@ func (r *responseCounters) counter(vec *prometheus.CounterVec, outcome requestOu
 	return c
 }
 
-// countBatchItems counts items of a batch.
+// countBatchItems counts n batch items that ended with the given code.
 func (m *Metrics) countBatchItems(op, code string, n int) {
 	m.batchItems.WithLabelValues(op, code).Add(float64(n))
 	if op == opReserveBatch {
@@ -143,7 +145,7 @@ func (m *Metrics) countBatchItems(op, code string, n int) {
 	}
 }
 
-// countReservations counts reservations that were answered with a code.
+// countReservations counts n reserve requests that ended with the given code.
 func (m *Metrics) countReservations(code string, n int) {
 	counter := &m.rejected
 	switch row, known := problems.Explain(code); {
@@ -151,19 +153,25 @@ func (m *Metrics) countReservations(code string, n int) {
 		counter = &m.reserved
 	case code == allocator.CodeInsufficientStock.String():
 		counter = &m.soldOut
-	case code == problems.RateLimited: // the sender sent too much
+	// The client exceeded its limit, so this counts as rejected and not as failed.
+	case code == problems.RateLimited:
 	case !known || row.Retryable || row.Status >= http.StatusInternalServerError:
 		counter = &m.failed
 	}
 	counter.Add(uint64(n))
 }
 
-// Reservations counts the reservations answered so far.
+// Reservations returns the number of reserve requests so far, by outcome.
 func (m *Metrics) Reservations() console.Outcomes {
-	return console.Outcomes{Reserved: m.reserved.Load(), SoldOut: m.soldOut.Load(), Refused: m.rejected.Load(), Failed: m.failed.Load()}
+	return console.Outcomes{
+		Reserved: m.reserved.Load(),
+		SoldOut:  m.soldOut.Load(),
+		Refused:  m.rejected.Load(),
+		Failed:   m.failed.Load(),
+	}
 }
 
-// Durations counts the requests for reservations so far by how long they took.
+// Durations returns a histogram of the durations of all reserve requests so far, including batches.
 func (m *Metrics) Durations() console.Durations {
 	durations := make(console.Durations)
 	for _, op := range []string{opReserve, opReserveBatch} {
@@ -173,13 +181,18 @@ func (m *Metrics) Durations() console.Durations {
 			continue
 		}
 		h := metric.GetHistogram()
-		index, count, next := int32(0), int64(0), 0
+		// A native histogram lists runs of consecutive buckets, and stores each count as a delta from the previous one.
+		var index int32
+		var count int64
+		next := 0
 		for _, span := range h.GetPositiveSpan() {
 			index += span.GetOffset()
 			for range span.GetLength() {
 				count += h.GetPositiveDelta()[next]
-				durations[int64(1e6*math.Exp2(math.Ldexp(float64(index), -int(h.GetSchema()))))] += uint64(count)
-				index, next = index+1, next+1
+				upperBoundSeconds := math.Exp2(math.Ldexp(float64(index), -int(h.GetSchema())))
+				durations[int64(1e6*upperBoundSeconds)] += uint64(count)
+				index++
+				next++
 			}
 		}
 	}

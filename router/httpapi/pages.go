@@ -20,10 +20,10 @@ const (
 //go:embed pages.html
 var pagesHTML string
 
-// pageTemplates are the page of a problem and the index of problems.
+// pageTemplates renders the explanation of an error code, and the index of all codes, as HTML.
 var pageTemplates = template.Must(template.New("").Parse(pagesHTML))
 
-// adminPages are the pages of the ops port for people.
+// adminPages lists the pages of the admin port that are useful to an operator.
 var adminPages = api.Pages{Pages: []api.Page{
 	{Path: "/v1/cluster", About: "status of the nodes and shards"},
 	{Path: "/v1/cluster/operations", About: "pending cluster operations"},
@@ -36,7 +36,7 @@ var adminPages = api.Pages{Pages: []api.Page{
 	{Path: "/debug/pprof/", About: "Go runtime profiles"},
 }}
 
-// getProblemPage is GET /problems/{code}.
+// getProblemPage handles GET /problems/{code}.
 func getProblemPage(c *call) error {
 	e, ok := problems.Explain(c.pathArgs[0])
 	if !ok {
@@ -45,13 +45,13 @@ func getProblemPage(c *call) error {
 	return c.writeJSONOrHTML("problem", e)
 }
 
-// listProblems is GET /problems.
+// listProblems handles GET /problems.
 func listProblems(c *call) error {
 	return c.writeJSONOrHTML("problems", api.Explanations{Problems: problems.All()})
 }
 
-// writeJSONOrHTML answers with a document: as JSON, or by the template of that name when the client names
-// HTML first, as browsers do.
+// writeJSONOrHTML responds with doc as JSON. If the client prefers HTML, as browsers do, it renders doc with the
+// named template instead.
 func (c *call) writeJSONOrHTML(templateName string, doc any) error {
 	if !c.wantsHTML() {
 		return c.writeJSONOrFail(doc, nil)
@@ -59,19 +59,19 @@ func (c *call) writeJSONOrHTML(templateName string, doc any) error {
 	return c.writeHTML(templateName, doc)
 }
 
-// wantsHTML reports whether the client names HTML before JSON.
+// wantsHTML reports whether the Accept header lists HTML before JSON.
 func (q *request) wantsHTML() bool {
 	before, _, _ := strings.Cut(q.head.Header.Get("Accept"), jsonType)
 	return strings.Contains(before, htmlType)
 }
 
-// openAPIDocument describes both ports. It is written by hand; tests hold the
-// routes and live answers against it.
+// openAPIDocument describes both ports. It is written by hand, and tests check the routes and real responses
+// against it.
 //
 //go:embed openapi.json
 var openAPIDocument []byte
 
-// serveOpenAPI is GET /openapi.json.
+// serveOpenAPI handles GET /openapi.json.
 func serveOpenAPI(c *call) error {
 	c.out = append(c.out[:0], openAPIDocument...)
 	c.write(http.StatusOK, jsonType)

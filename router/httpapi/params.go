@@ -16,13 +16,14 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// Limits and defaults of headers and parameters.
+// These constants limit the X-Timeout-Ms header.
 const (
-	defaultTimeout = shardrpc.DefaultTimeout // without X-Timeout-Ms; waiting in line comes on top
-	maxTimeout     = 30 * time.Second        // a longer wait serves nobody and holds a place in the queues
+	// defaultTimeout applies without the header. Time in the wait queue is added to it.
+	defaultTimeout = shardrpc.DefaultTimeout
+	maxTimeout     = 30 * time.Second // A longer request would only occupy space in the queues.
 )
 
-// The request headers that have a meaning here, in canonical form.
+// These are the headers that the API uses, in canonical form.
 const (
 	headerIdempotencyKey = "Idempotency-Key"
 	headerTimeout        = "X-Timeout-Ms"
@@ -34,28 +35,29 @@ const (
 	headerAuthorization  = "Authorization"
 )
 
-// parseIdempotencyKey reads the value of an Idempotency-Key header: bare, or a string of structured
-// fields (RFC 9651), whose parameters mean nothing. Both forms give the same key.
+// parseIdempotencyKey parses an Idempotency-Key header. The value is either bare or a quoted structured-field
+// string (RFC 9651), whose parameters are ignored. Both forms yield the same key.
 func parseIdempotencyKey(value string) (key string, ok bool) {
 	if strings.HasPrefix(value, `"`) {
 		item, _ := httpsfv.UnmarshalItem([]string{value})
-		value, _ = item.Value.(string) // empty when it is no string
+		value, _ = item.Value.(string) // The value is empty if the item is not a string.
 	}
 	return value, input.ValidKey(value)
 }
 
-// addHeaderError notes what is wrong with a request header.
+// addHeaderError records a validation error for a request header.
 func (q *request) addHeaderError(name, detail string) {
 	q.fieldErrors = append(q.fieldErrors, api.FieldError{Header: name, Detail: detail})
 }
 
-// addParamError notes what is wrong with a path or query parameter. The name of one that
-// does not exist is the client's, and may not be text.
+// addParamError records a validation error for a path or query parameter. It sanitizes the name, because the name
+// of an unknown parameter comes from the client and may be invalid UTF-8.
 func (q *request) addParamError(name, detail string) {
 	q.fieldErrors = append(q.fieldErrors, api.FieldError{Parameter: strings.ToValidUTF8(name, "\uFFFD"), Detail: detail})
 }
 
-// singleHeader gives the only value of a request header. Several values are a fault.
+// singleHeader returns the value of a request header. It records a validation error if the header appears more than
+// once.
 func (q *request) singleHeader(name string) (value string, given bool) {
 	value, count := q.head.Header.Lookup(name)
 	if count > 1 {
@@ -65,27 +67,30 @@ func (q *request) singleHeader(name string) (value string, given bool) {
 	return value, count == 1
 }
 
-// parseWriteHeaders reads the headers of a request that changes something.
+// parseWriteHeaders parses the idempotency key and the preconditions of a write request.
 func (q *request) parseWriteHeaders() {
 	q.idempotencyKey = q.readIdempotencyKey()
 	if q.route.op == opDeleteSKU {
 		q.ifMatch = q.parseIfMatch()
 	}
-	if q.route.method != http.MethodPut && q.route.method != http.MethodPatch && q.route.op != opChange && q.route.op != opConfirm {
+	isUpdate := q.route.method == http.MethodPut || q.route.method == http.MethodPatch
+	if !isUpdate && q.route.op != opChange && q.route.op != opConfirm {
 		return
 	}
-	q.ifMatch, q.ifNoneMatch = q.parseIfMatch(), q.parseIfNoneMatch()
+	q.ifMatch = q.parseIfMatch()
+	q.ifNoneMatch = q.parseIfNoneMatch()
 	if q.hasIfMatch() && q.ifNoneMatch {
 		q.addHeaderError(headerIfNoneMatch, "cannot be combined with If-Match")
 	}
 }
 
-// readIdempotencyKey reads the Idempotency-Key header; "" when there is none.
+// readIdempotencyKey validates and returns the Idempotency-Key header. It returns "" if the request has none.
 func (q *request) readIdempotencyKey() string {
 	value, given := q.singleHeader(headerIdempotencyKey)
 	key, ok := parseIdempotencyKey(value)
 	switch {
-	case given && q.route.body >= bodyBatch && q.route.op != opBulk: // it would promise something that is not kept
+	// The header would suggest a guarantee that batches do not give.
+	case given && q.route.body >= bodyBatch && q.route.op != opBulk:
 		q.addHeaderError(headerIdempotencyKey, "is not supported for batches: give each item its own idempotency_key")
 	case given && !ok:
 		q.addHeaderError(headerIdempotencyKey, input.KeyRule+", optionally in double quotes")
@@ -95,7 +100,7 @@ func (q *request) readIdempotencyKey() string {
 	return key
 }
 
-// parseTimeout reads X-Timeout-Ms, or gives the time of a request that has none.
+// parseTimeout returns the value of X-Timeout-Ms, or defaultTimeout if the header is missing or invalid.
 func (q *request) parseTimeout() (timeout time.Duration, given bool) {
 	value, given := q.singleHeader(headerTimeout)
 	if !given {
@@ -110,12 +115,13 @@ func (q *request) parseTimeout() (timeout time.Duration, given bool) {
 	return time.Duration(n) * time.Millisecond, true
 }
 
-// hasIfMatch reports whether there is an If-Match.
+// hasIfMatch reports whether the request has an If-Match header.
 func (q *request) hasIfMatch() bool { return q.head.Header.Has(headerIfMatch) }
 
-// parseIfMatch reads If-Match; 0 when there is none, or it is * and any version will do. Of a list the highest
-// counts: versions only grow, so that the present one can't be lower. A weak tag is one too, because
-// proxies that compress answers make them weak.
+// parseIfMatch returns the version that If-Match requires. It returns 0 if the header is missing or is *.
+//
+// Of a list of versions, only the highest can match, because versions only increase. Weak tags are accepted,
+// because proxies that compress responses make tags weak.
 func (q *request) parseIfMatch() (highest uint64) {
 	value := strings.Join(q.head.Header.Values(headerIfMatch), ",")
 	if !q.hasIfMatch() || value == "*" {
@@ -134,7 +140,7 @@ func (q *request) parseIfMatch() (highest uint64) {
 	return highest
 }
 
-// parseIfNoneMatch reads If-None-Match, which may only be *.
+// parseIfNoneMatch reports whether the request has an If-None-Match header. Any value but * is a validation error.
 func (q *request) parseIfNoneMatch() bool {
 	value, given := q.singleHeader(headerIfNoneMatch)
 	if given && value != "*" {
@@ -143,8 +149,8 @@ func (q *request) parseIfNoneMatch() bool {
 	return given
 }
 
-// parseParameters reads the parameters of the path and the query, which may hold those of the
-// route only, each once.
+// parseParameters parses and validates the path and query parameters. The query may contain only the parameters of
+// the route, each at most once.
 func (q *request) parseParameters() {
 	for i, name := range q.route.pathParams {
 		q.checkParam(name, q.pathArgs[i])
@@ -178,7 +184,7 @@ func (q *request) checkParam(name, value string) {
 	}
 }
 
-// unknownParamDetail says which parameters there are instead.
+// unknownParamDetail returns the error detail for an unknown parameter, which lists the known ones.
 func unknownParamDetail(known []string) string {
 	if len(known) == 0 {
 		return "is unknown: this endpoint takes no parameters"
@@ -186,10 +192,10 @@ func unknownParamDetail(known []string) string {
 	return "is unknown; known parameters: " + strings.Join(known, ", ")
 }
 
-// wantsStrongConsistency reports whether the client wants to see everything that was answered before.
+// wantsStrongConsistency reports whether the client has requested a linearizable read.
 func (q *request) wantsStrongConsistency() bool { return q.query.Has("consistency") }
 
-// boolParam reports whether a parameter switches something on.
+// boolParam reports whether a query parameter is set to 1 or true.
 func (q *request) boolParam(name string) bool {
 	return slices.Contains([]string{"1", "true"}, q.query.Get(name))
 }

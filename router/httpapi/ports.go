@@ -15,34 +15,45 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// Config is what the handlers are made of.
+// Config contains the dependencies and settings of the handlers.
 type Config struct {
 	Router  *router.Router
 	Metrics *Metrics
-	Log     *slog.Logger      // gets faults of the program, and who administers; never a line per sale
-	Plain   bool              // clients without TLS are let in beside others: they change nothing that gives access
-	Access  *access.Control   // has the tokens that requests need; nil: everybody may do everything
-	Traces  *trace.Exporter   // gets the requests that are traced; nil: none are
-	History *history.Recorder // nil: nothing is remembered
-	Ending  <-chan struct{}   // closed when streams shall end, because the process will
+	// Log receives internal errors and administrative requests, but no line per sale.
+	Log *slog.Logger
+	// AllowsPlaintext is set if the node has TLS certificates but also accepts plaintext. Plaintext clients then
+	// cannot change tokens or restore a backup.
+	Plain bool
+	// Access looks up API tokens. If it is nil, every client may perform every operation.
+	Access *access.Control
+	// Traces receives the spans of traced requests. If it is nil, tracing is off.
+	Traces *trace.Exporter
+	// History records the sales history and the audit log. If it is nil, nothing is recorded.
+	History *history.Recorder
+	// ShuttingDown is closed when the process is about to stop, which ends all streams.
+	Ending <-chan struct{}
 
-	// For the ops port only:
+	// Only the admin port uses the following fields.
 	Health      Health
-	MetricsPage http.Handler    // answers /metrics
-	Backups     Backups         // nil: this is a router alone, and has none
-	Node        shardrpc.NodeID // "" for a router alone
+	MetricsPage http.Handler    // MetricsPage serves /metrics.
+	Backups     Backups         // Backups is nil on a standalone router.
+	Node        shardrpc.NodeID // Node is empty on a standalone router.
 	Watch       *console.Watch
-	Demo        http.Handler // kills nodes, and brings them back; nil: this is no demo
+	// Demo stops and restarts the nodes of a demo cluster. It is nil in all other clusters.
+	Demo http.Handler
 }
 
-// New gives the handlers of both ports. That of the data port is an edge.Handler too.
+// New returns the handlers of the data port and the admin port. The data handler also implements eventloop.Handler.
 func New(c Config) (data, admin http.Handler) {
 	routes := adminRoutes
 	if c.Backups != nil {
 		routes = append(routes[:len(routes):len(routes)], backupRoutes...)
 	}
 	if c.Demo != nil {
-		routes = append(routes[:len(routes):len(routes)], route{method: "POST", path: "/v1/demo/{node}/{what}", op: "demo", role: roleAdmin, handleRaw: func(c *call) { c.Demo.ServeHTTP(c.w, c.r) }})
+		routes = append(routes[:len(routes):len(routes)], route{
+			method: "POST", path: "/v1/demo/{node}/{what}", op: "demo", role: roleAdmin,
+			handleRaw: func(c *call) { c.Demo.ServeHTTP(c.w, c.r) },
+		})
 	}
 	dataHandler, adminHandler := newPortHandler(c, dataRoutes), newPortHandler(c, routes)
 	dataHandler.portName, dataHandler.otherPort = "data port", adminHandler
@@ -51,14 +62,19 @@ func New(c Config) (data, admin http.Handler) {
 }
 
 func newPortHandler(c Config, routes []route) *portHandler {
-	a := &portHandler{Config: c, routes: newRouteTable(routes, c.Metrics), originGuard: http.NewCrossOriginProtection(), deniedClients: rejectlog.NewLog(c.Log)}
+	a := &portHandler{
+		Config:        c,
+		routes:        newRouteTable(routes, c.Metrics),
+		originGuard:   http.NewCrossOriginProtection(),
+		deniedClients: rejectlog.NewLog(c.Log),
+	}
 	if c.Router != nil {
 		a.idCodec = c.Router.IDs()
 	}
 	return a
 }
 
-// Operations that other tables name too.
+// These operations have a constant because code outside the route tables refers to them.
 const (
 	opReserve        = "reserve"
 	opReserveBatch   = "reserve_batch"
@@ -80,7 +96,7 @@ const (
 	opBackup         = "backup"
 )
 
-// What a token must have for an operation, or everybody, who needs none.
+// These are the roles that a route can require. A route with rolePublic needs no token.
 const (
 	rolePublic = clusterconfig.Role("everybody")
 
@@ -97,95 +113,284 @@ const (
 	tokenPath       = "/v1/cluster/tokens/{token}"
 )
 
-// dataRoutes are the operations of the data port. The pages that explain problems are on both ports, so that a
-// relative type leads to its page.
+// dataRoutes lists the operations of the data port. Both ports serve /problems, because the type field of a problem
+// is a relative URL.
 var dataRoutes = []route{
-	{method: "POST", path: "/v1/reservations", op: opReserve, role: roleSell, checksSKUPrefix: true, noDefaultTimeout: true, async: true, handle: withBody(reserve)},
-	{method: "POST", path: "/v1/reservations/batch", op: opReserveBatch, role: roleSell, checksSKUPrefix: true, noDefaultTimeout: true, body: bodyBatch, handle: withBody(reserveBatch)},
-	{method: "POST", path: "/v1/reservations/cancel", op: "cancel_key", role: roleSell, checksSKUPrefix: true, idempotent: true, handle: withBody(cancelByIdempotencyKey)},
-	{method: "POST", path: "/v1/waitlist", op: opJoinWaitlist, role: roleSell, checksSKUPrefix: true, handle: withBody(joinWaitlist)},
-	{method: "GET", path: reservationPath, op: opGetReservation, role: roleRead, checksSKUPrefix: true, handle: getReservation},
-	{method: "POST", path: reservationPath + "/confirm", op: opConfirm, role: roleSell, checksSKUPrefix: true, async: true, idempotent: true, body: bodyOptionalJSON, handle: withBody(confirmReservation)},
-	{method: "POST", path: reservationPath + "/cancel", op: opCancel, role: roleSell, checksSKUPrefix: true, async: true, idempotent: true, body: bodyOptionalJSON, handle: withBody(cancelReservation)},
-	{method: "POST", path: reservationPath + "/extend", op: "extend", role: roleSell, checksSKUPrefix: true, async: true, idempotent: true, handle: withBody(extendReservation)},
-	{method: "POST", path: reservationPath + "/change", op: opChange, role: roleSell, checksSKUPrefix: true, async: true, requiresKey: true, handle: withBody(changeReservation)},
-	{method: "POST", path: reservationPath + "/exchange", op: opExchange, role: roleSell, checksSKUPrefix: true, async: true, requiresKey: true, handle: withBody(exchangeUnits)},
-	{method: "POST", path: reservationPath + "/return", op: opReturn, role: roleSell, checksSKUPrefix: true, async: true, body: bodyOptionalJSON, handle: withBody(returnUnits)},
-	{method: "POST", path: reservationPath + "/ship", op: opShip, role: roleSell, checksSKUPrefix: true, async: true, idempotent: true, body: bodyOptionalJSON, handle: withBody(shipReservation)},
-	{method: "POST", path: "/v1/actions/batch", op: "actions_batch", role: roleSell, checksSKUPrefix: true, body: bodyBatch, handle: withBody(applyActionBatch)},
-	{method: "GET", path: skuPath + "/availability", op: "availability", role: roleRead, async: true, queryParams: []string{"consistency"}, handle: getAvailability},
-	{method: "POST", path: "/v1/availability", op: "availabilities", role: roleRead, checksSKUPrefix: true, idempotent: true, handle: withBody(getAvailabilities)},
-	{method: "GET", path: "/v1/availability", op: "list_availability", role: roleRead, checksSKUPrefix: true, queryParams: []string{"prefix", "limit", "cursor"}, handle: listAvailability},
+	{
+		method: "POST", path: "/v1/reservations", op: opReserve, role: roleSell,
+		checksSKUPrefix: true, noDefaultTimeout: true, async: true, handle: withBody(reserve),
+	},
+	{
+		method: "POST", path: "/v1/reservations/batch", op: opReserveBatch, role: roleSell,
+		checksSKUPrefix: true, noDefaultTimeout: true, body: bodyBatch, handle: withBody(reserveBatch),
+	},
+	{
+		method: "POST", path: "/v1/reservations/cancel", op: "cancel_key", role: roleSell,
+		checksSKUPrefix: true, idempotent: true, handle: withBody(cancelByIdempotencyKey),
+	},
+	{
+		method: "POST", path: "/v1/waitlist", op: opJoinWaitlist, role: roleSell,
+		checksSKUPrefix: true, handle: withBody(joinWaitlist),
+	},
+	{
+		method: "GET", path: reservationPath, op: opGetReservation, role: roleRead,
+		checksSKUPrefix: true, handle: getReservation,
+	},
+	{
+		method: "POST", path: reservationPath + "/confirm", op: opConfirm, role: roleSell,
+		checksSKUPrefix: true, async: true, idempotent: true, body: bodyOptionalJSON,
+		handle: withBody(confirmReservation),
+	},
+	{
+		method: "POST", path: reservationPath + "/cancel", op: opCancel, role: roleSell,
+		checksSKUPrefix: true, async: true, idempotent: true, body: bodyOptionalJSON,
+		handle: withBody(cancelReservation),
+	},
+	{
+		method: "POST", path: reservationPath + "/extend", op: "extend", role: roleSell,
+		checksSKUPrefix: true, async: true, idempotent: true, handle: withBody(extendReservation),
+	},
+	{
+		method: "POST", path: reservationPath + "/change", op: opChange, role: roleSell,
+		checksSKUPrefix: true, async: true, requiresKey: true, handle: withBody(changeReservation),
+	},
+	{
+		method: "POST", path: reservationPath + "/exchange", op: opExchange, role: roleSell,
+		checksSKUPrefix: true, async: true, requiresKey: true, handle: withBody(exchangeUnits),
+	},
+	{
+		method: "POST", path: reservationPath + "/return", op: opReturn, role: roleSell,
+		checksSKUPrefix: true, async: true, body: bodyOptionalJSON, handle: withBody(returnUnits),
+	},
+	{
+		method: "POST", path: reservationPath + "/ship", op: opShip, role: roleSell,
+		checksSKUPrefix: true, async: true, idempotent: true, body: bodyOptionalJSON,
+		handle: withBody(shipReservation),
+	},
+	{
+		method: "POST", path: "/v1/actions/batch", op: "actions_batch", role: roleSell,
+		checksSKUPrefix: true, body: bodyBatch, handle: withBody(applyActionBatch),
+	},
+	{
+		method: "GET", path: skuPath + "/availability", op: "availability", role: roleRead,
+		async: true, queryParams: []string{"consistency"}, handle: getAvailability,
+	},
+	{
+		method: "POST", path: "/v1/availability", op: "availabilities", role: roleRead,
+		checksSKUPrefix: true, idempotent: true, handle: withBody(getAvailabilities),
+	},
+	{
+		method: "GET", path: "/v1/availability", op: "list_availability", role: roleRead,
+		checksSKUPrefix: true, queryParams: []string{"prefix", "limit", "cursor"}, handle: listAvailability,
+	},
 	{method: "GET", path: skuPath + "/admission", op: "admission", role: roleRead, async: true, handle: getAdmission},
-	{method: "POST", path: "/v1/tokens", op: "create_purchase_token", role: roleSell, checksSKUPrefix: true, async: true, idempotent: true, handle: withBody(createPurchaseToken)},
-	{method: "GET", path: "/v1/nodes", op: "nodes", role: roleRead, checksSKUPrefix: true, handle: listNodes}, // clients need it, whatever they sell
-	{method: "GET", path: "/v1/events", op: "events", role: roleRead, checksSKUPrefix: true, noDefaultTimeout: true, queryParams: []string{"after", "sku"}, handle: streamEvents},
+	{
+		method: "POST", path: "/v1/tokens", op: "create_purchase_token", role: roleSell,
+		checksSKUPrefix: true, async: true, idempotent: true, handle: withBody(createPurchaseToken),
+	},
+	// Every client needs the node list, even one with a restricted token.
+	{method: "GET", path: "/v1/nodes", op: "nodes", role: roleRead, checksSKUPrefix: true, handle: listNodes},
+	{
+		method: "GET", path: "/v1/events", op: "events", role: roleRead,
+		checksSKUPrefix: true, noDefaultTimeout: true, queryParams: []string{"after", "sku"}, handle: streamEvents,
+	},
 	{method: "GET", path: "/problems", op: "list_problems", role: rolePublic, handle: listProblems},
 	{method: "GET", path: "/problems/{code}", op: "get_problem", role: rolePublic, handle: getProblemPage},
 }
 
-// adminRoutes are those of the ops port.
+// adminRoutes lists the operations of the admin port.
 var adminRoutes = []route{
-	{method: "GET", path: "/v1/skus", op: "list_skus", role: roleRead, checksSKUPrefix: true, queryParams: []string{"prefix", "limit", "cursor", "with", "top", "search", "filter", "time_zone"}, handle: listSKUs},
-	{method: "POST", path: "/v1/bulk", op: opBulk, role: roleStock, checksSKUPrefix: true, queryParams: []string{"dry_run"}, noDefaultTimeout: true, idempotent: true, body: bodyBatch, handle: withBody(changeSKUsInBulk)},
-	{method: "POST", path: "/v1/bulk/undo", op: "undo_change", role: roleAdmin, checksSKUPrefix: true, noDefaultTimeout: true, idempotent: true, handle: withBody(undoBulkChange)},
-	{method: "POST", path: "/v1/skus/import", op: opImport, role: roleAdmin, queryParams: importParameters, noDefaultTimeout: true, body: bodyStockFile, handle: importSKUs},
+	{
+		method: "GET", path: "/v1/skus", op: "list_skus", role: roleRead,
+		checksSKUPrefix: true, queryParams: []string{"prefix", "limit", "cursor", "with", "top", "search", "filter", "time_zone"},
+		handle: listSKUs,
+	},
+	{
+		method: "POST", path: "/v1/bulk", op: opBulk, role: roleStock,
+		checksSKUPrefix: true, queryParams: []string{"dry_run"}, noDefaultTimeout: true, idempotent: true, body: bodyBatch,
+		handle: withBody(changeSKUsInBulk),
+	},
+	{
+		method: "POST", path: "/v1/bulk/undo", op: "undo_change", role: roleAdmin,
+		checksSKUPrefix: true, noDefaultTimeout: true, idempotent: true, handle: withBody(undoBulkChange),
+	},
+	{
+		method: "POST", path: "/v1/skus/import", op: opImport, role: roleAdmin,
+		queryParams: importParameters, noDefaultTimeout: true, body: bodyStockFile, handle: importSKUs,
+	},
 	{method: "GET", path: skuPath, op: "get_sku", role: roleRead, queryParams: []string{"consistency"}, handle: getSKU},
 	{method: "PUT", path: skuPath, op: opPutSKU, role: roleAdmin, readState: stateOfSKU, handle: withBody(putSKU)},
-	{method: "PATCH", path: skuPath, op: "patch_sku", role: roleAdmin, idempotent: true, readState: stateOfSKU, handle: withBody(patchSKU)},
-	{method: "DELETE", path: skuPath, op: opDeleteSKU, role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfSKU, handle: withBody(deleteSKU)},
-	{method: "POST", path: skuPath + "/restock", op: "restock", role: roleAdmin, requiresKey: true, readState: stateOfSKU, handle: withBody(restockSKU)},
-	{method: "POST", path: skuPath + "/adjust", op: "adjust", role: roleAdmin, readState: stateOfSKU, handle: withBody(adjustStock)},
-	{method: "POST", path: skuPath + "/move", op: "move", role: roleStock, readState: stateOfSKU, handle: withBody(moveStock)},
-	{method: "POST", path: skuPath + "/count", op: "count", role: roleStock, requiresKey: true, readState: stateOfSKU, handle: withBody(countSKU)},
-	{method: "POST", path: "/v1/counts/batch", op: "counts_batch", role: roleStock, checksSKUPrefix: true, body: bodyBatch, handle: withBody(recordCountBatch)},
-	{method: "POST", path: skuPath + "/ship", op: opShipSKU, role: roleStock, idempotent: true, readState: stateOfSKU, handle: withBody(shipSKU)},
-	{method: "POST", path: skuPath + "/pause", op: "pause", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfSKU, handle: withBody(pauseHandler(true))},
-	{method: "POST", path: skuPath + "/resume", op: "resume", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfSKU, handle: withBody(pauseHandler(false))},
-	{method: "GET", path: skuPath + "/availability", op: "availability", role: roleRead, async: true, queryParams: []string{"consistency"}, handle: getAvailability},
+	{
+		method: "PATCH", path: skuPath, op: "patch_sku", role: roleAdmin,
+		idempotent: true, readState: stateOfSKU, handle: withBody(patchSKU),
+	},
+	{
+		method: "DELETE", path: skuPath, op: opDeleteSKU, role: roleAdmin,
+		idempotent: true, body: bodyOptionalJSON, readState: stateOfSKU, handle: withBody(deleteSKU),
+	},
+	{
+		method: "POST", path: skuPath + "/restock", op: "restock", role: roleAdmin,
+		requiresKey: true, readState: stateOfSKU, handle: withBody(restockSKU),
+	},
+	{
+		method: "POST", path: skuPath + "/adjust", op: "adjust", role: roleAdmin,
+		readState: stateOfSKU, handle: withBody(adjustStock),
+	},
+	{
+		method: "POST", path: skuPath + "/move", op: "move", role: roleStock,
+		readState: stateOfSKU, handle: withBody(moveStock),
+	},
+	{
+		method: "POST", path: skuPath + "/count", op: "count", role: roleStock,
+		requiresKey: true, readState: stateOfSKU, handle: withBody(countSKU),
+	},
+	{
+		method: "POST", path: "/v1/counts/batch", op: "counts_batch", role: roleStock,
+		checksSKUPrefix: true, body: bodyBatch, handle: withBody(recordCountBatch),
+	},
+	{
+		method: "POST", path: skuPath + "/ship", op: opShipSKU, role: roleStock,
+		idempotent: true, readState: stateOfSKU, handle: withBody(shipSKU),
+	},
+	{
+		method: "POST", path: skuPath + "/pause", op: "pause", role: roleAdmin,
+		idempotent: true, body: bodyOptionalJSON, readState: stateOfSKU, handle: withBody(pauseHandler(true)),
+	},
+	{
+		method: "POST", path: skuPath + "/resume", op: "resume", role: roleAdmin,
+		idempotent: true, body: bodyOptionalJSON, readState: stateOfSKU, handle: withBody(pauseHandler(false)),
+	},
+	{
+		method: "GET", path: skuPath + "/availability", op: "availability", role: roleRead,
+		async: true, queryParams: []string{"consistency"}, handle: getAvailability,
+	},
 	{method: "GET", path: skuPath + "/buyers/{buyer}", op: "get_buyer", role: roleRead, handle: getBuyer},
-	{method: "DELETE", path: skuPath + "/buyers/{buyer}", op: "reset_buyer", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfBuyer, handle: withBody(resetBuyer)},
-	{method: "POST", path: "/v1/buyers/erase", op: "erase_buyer", role: roleAdmin, idempotent: true, handle: withBody(eraseBuyer)},
-	{method: "GET", path: reservationPath, op: opGetReservation, role: roleRead, checksSKUPrefix: true, handle: getReservation},
-	{method: "GET", path: "/v1/reservations", op: "find_reservations", role: roleRead, queryParams: []string{"buyer", "key", "reference", "preorders", "sku", "limit", "cursor", "ended", "spelling"}, handle: findReservations},
+	{
+		method: "DELETE", path: skuPath + "/buyers/{buyer}", op: "reset_buyer", role: roleAdmin,
+		idempotent: true, body: bodyOptionalJSON, readState: stateOfBuyer, handle: withBody(resetBuyer),
+	},
+	{
+		method: "POST", path: "/v1/buyers/erase", op: "erase_buyer", role: roleAdmin,
+		idempotent: true, handle: withBody(eraseBuyer),
+	},
+	{
+		method: "GET", path: reservationPath, op: opGetReservation, role: roleRead,
+		checksSKUPrefix: true, handle: getReservation,
+	},
+	{
+		method: "GET", path: "/v1/reservations", op: "find_reservations", role: roleRead,
+		queryParams: []string{"buyer", "key", "reference", "preorders", "sku", "limit", "cursor", "ended", "spelling"},
+		handle:      findReservations,
+	},
 	{method: "GET", path: skuPath + "/audit", op: "audit", role: roleRead, handle: reconcileStock},
-	{method: "GET", path: skuPath + "/history", op: "get_history", role: roleRead, queryParams: []string{"since", "until", "step"}, handle: getSalesHistory},
-	{method: "GET", path: "/v1/sales", op: "list_sales", role: roleRead, queryParams: []string{"since", "until", "limit", "cursor"}, noDefaultTimeout: true, handle: getSalesReport},
-	{method: "POST", path: "/v1/stock", op: "get_skus", role: roleRead, checksSKUPrefix: true, idempotent: true, handle: withBody(getSKUs)},
-	{method: "GET", path: "/v1/diary", op: "list_notes", role: roleRead, queryParams: []string{"since", "until", "sku", "limit", "cursor"}, handle: listAuditLog},
-	{method: "GET", path: skuPath + "/reservations", op: "list_reservations", role: roleRead, queryParams: []string{"buyer", "key", "older_than", "limit", "cursor"}, handle: listReservations},
-	{method: "POST", path: skuPath + "/reservations/{id}/release", op: "release", role: roleAdmin, idempotent: true, readState: stateOfReservation, handle: withBody(releaseReservation)},
+	{
+		method: "GET", path: skuPath + "/history", op: "get_history", role: roleRead,
+		queryParams: []string{"since", "until", "step"}, handle: getSalesHistory,
+	},
+	{
+		method: "GET", path: "/v1/sales", op: "list_sales", role: roleRead,
+		queryParams: []string{"since", "until", "limit", "cursor"}, noDefaultTimeout: true, handle: getSalesReport,
+	},
+	{
+		method: "POST", path: "/v1/stock", op: "get_skus", role: roleRead,
+		checksSKUPrefix: true, idempotent: true, handle: withBody(getSKUs),
+	},
+	{
+		method: "GET", path: "/v1/diary", op: "list_notes", role: roleRead,
+		queryParams: []string{"since", "until", "sku", "limit", "cursor"}, handle: listAuditLog,
+	},
+	{
+		method: "GET", path: skuPath + "/reservations", op: "list_reservations", role: roleRead,
+		queryParams: []string{"buyer", "key", "older_than", "limit", "cursor"}, handle: listReservations,
+	},
+	{
+		method: "POST", path: skuPath + "/reservations/{id}/release", op: "release", role: roleAdmin,
+		idempotent: true, readState: stateOfReservation, handle: withBody(releaseReservation),
+	},
 
 	{method: "GET", path: "/v1/cluster", op: "cluster", role: roleRead, handle: getCluster},
-	{method: "GET", path: "/v1/cluster/operations", op: "cluster_operations", role: roleRead, handle: listClusterOperations},
+	{
+		method: "GET", path: "/v1/cluster/operations", op: "cluster_operations", role: roleRead,
+		handle: listClusterOperations,
+	},
 	{method: "GET", path: nodePath + "/removal", op: "show_removal", role: roleRead, handle: previewNodeRemoval},
-	{method: "POST", path: nodePath + "/drain", op: "drain_node", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Drain)},
-	{method: "POST", path: nodePath + "/undrain", op: "undrain_node", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Undrain)},
-	{method: "POST", path: nodePath + "/replace", op: "replace_node", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Replace)},
-	{method: "DELETE", path: nodePath, op: "remove_node", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Remove)},
-	{method: "POST", path: "/v1/cluster/shards/{shard}/handoff", op: "handoff_shard", role: roleAdmin, queryParams: []string{"to"}, idempotent: true, body: bodyOptionalJSON, readState: stateOfShard, handle: withBody(handOffShard)},
-	{method: "POST", path: "/v1/cluster/split", op: "split_cluster", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfSplit, handle: withBody(splitCluster)},
-	{method: "POST", path: "/v1/cluster/stop-sales", op: opStopSales, role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfSales, handle: withBody(salesSwitchHandler(true))},
-	{method: "POST", path: "/v1/cluster/resume-sales", op: "resume_sales", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfSales, handle: withBody(salesSwitchHandler(false))},
-	{method: "POST", path: "/v1/cluster/upgrade", op: "upgrade_cluster", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfFormat, handle: withBody(upgradeCluster)},
-	{method: "PUT", path: "/v1/cluster/returns-for", op: "set_returns_for", role: roleAdmin, queryParams: []string{"dry_run"}, idempotent: true, handle: withBody(setReturnWindow)},
+	{
+		method: "POST", path: nodePath + "/drain", op: "drain_node", role: roleAdmin,
+		idempotent: true, body: bodyOptionalJSON,
+		readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Drain),
+	},
+	{
+		method: "POST", path: nodePath + "/undrain", op: "undrain_node", role: roleAdmin,
+		idempotent: true, body: bodyOptionalJSON,
+		readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Undrain),
+	},
+	{
+		method: "POST", path: nodePath + "/replace", op: "replace_node", role: roleAdmin,
+		idempotent: true, body: bodyOptionalJSON,
+		readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Replace),
+	},
+	{
+		method: "DELETE", path: nodePath, op: "remove_node", role: roleAdmin,
+		idempotent: true, body: bodyOptionalJSON,
+		readState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Remove),
+	},
+	{
+		method: "POST", path: "/v1/cluster/shards/{shard}/handoff", op: "handoff_shard", role: roleAdmin,
+		queryParams: []string{"to"}, idempotent: true, body: bodyOptionalJSON,
+		readState: stateOfShard, handle: withBody(handOffShard),
+	},
+	{
+		method: "POST", path: "/v1/cluster/split", op: "split_cluster", role: roleAdmin,
+		idempotent: true, body: bodyOptionalJSON, readState: stateOfSplit, handle: withBody(splitCluster),
+	},
+	{
+		method: "POST", path: "/v1/cluster/stop-sales", op: opStopSales, role: roleAdmin,
+		idempotent: true, body: bodyOptionalJSON, readState: stateOfSales, handle: withBody(salesSwitchHandler(true)),
+	},
+	{
+		method: "POST", path: "/v1/cluster/resume-sales", op: "resume_sales", role: roleAdmin,
+		idempotent: true, body: bodyOptionalJSON, readState: stateOfSales, handle: withBody(salesSwitchHandler(false)),
+	},
+	{
+		method: "POST", path: "/v1/cluster/upgrade", op: "upgrade_cluster", role: roleAdmin,
+		idempotent: true, body: bodyOptionalJSON, readState: stateOfFormat, handle: withBody(upgradeCluster),
+	},
+	{
+		method: "PUT", path: "/v1/cluster/returns-for", op: "set_returns_for", role: roleAdmin,
+		queryParams: []string{"dry_run"}, idempotent: true, handle: withBody(setReturnWindow),
+	},
 	{method: "GET", path: "/v1/cluster/tokens", op: "list_tokens", role: roleAdmin, handle: listTokens},
-	{method: "PUT", path: tokenPath, op: "put_token", role: roleAdmin, idempotent: true, readState: stateOfToken, handle: withBody(putToken)},
-	{method: "DELETE", path: tokenPath, op: "revoke_token", role: roleAdmin, idempotent: true, body: bodyOptionalJSON, readState: stateOfToken, handle: withBody(revokeToken)},
+	{
+		method: "PUT", path: tokenPath, op: "put_token", role: roleAdmin,
+		idempotent: true, readState: stateOfToken, handle: withBody(putToken),
+	},
+	{
+		method: "DELETE", path: tokenPath, op: "revoke_token", role: roleAdmin,
+		idempotent: true, body: bodyOptionalJSON, readState: stateOfToken, handle: withBody(revokeToken),
+	},
 
-	// Probes need no token. One that is set up wrongly must not restart a process, so that parameters are
-	// ignored where this could happen.
+	// Probes need no token. The liveness and startup probes ignore parameters, so that a misconfigured probe does
+	// not restart the process.
 	{method: "GET", path: "/livez", op: "livez", role: rolePublic, ignoresParams: true, handle: probeLiveness},
-	{method: "GET", path: "/readyz", op: "readyz", role: rolePublic, queryParams: []string{"strict", "verbose"}, handle: probeReadiness},
+	{
+		method: "GET", path: "/readyz", op: "readyz", role: rolePublic,
+		queryParams: []string{"strict", "verbose"}, handle: probeReadiness,
+	},
 	{method: "GET", path: "/startupz", op: "startupz", role: rolePublic, ignoresParams: true, handle: probeStartup},
 
 	{method: "GET", path: "/", op: "list_pages", role: rolePublic, handle: serveFrontPage},
 	{method: "GET", path: "/console/*", op: "console", role: rolePublic, handleRaw: serveConsoleFile},
-	{method: "GET", path: "/console/stream", op: "console_stream", role: roleRead, queryParams: []string{"sku"}, handleRaw: serveConsoleStream},
+	{
+		method: "GET", path: "/console/stream", op: "console_stream", role: roleRead,
+		queryParams: []string{"sku"}, handleRaw: serveConsoleStream,
+	},
 	{method: "GET", path: "/problems", op: "list_problems", role: rolePublic, handle: listProblems},
 	{method: "GET", path: "/problems/{code}", op: "get_problem", role: rolePublic, handle: getProblemPage},
 	{method: "GET", path: "/openapi.json", op: "openapi", role: rolePublic, handle: serveOpenAPI},
-	{method: "GET", path: "/metrics", op: "metrics", role: roleRead, handleRaw: func(c *call) { c.MetricsPage.ServeHTTP(c.w, c.r) }},
+	{
+		method: "GET", path: "/metrics", op: "metrics", role: roleRead,
+		handleRaw: func(c *call) { c.MetricsPage.ServeHTTP(c.w, c.r) },
+	},
 	{method: "GET", path: "/debug/pprof/cmdline", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Cmdline)},
 	{method: "GET", path: "/debug/pprof/profile", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Profile)},
 	{method: "GET", path: "/debug/pprof/symbol", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Symbol)},
@@ -194,10 +399,17 @@ var adminRoutes = []route{
 	{method: "GET", path: "/debug/pprof/*", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Index)},
 }
 
+// backupRoutes lists the additional operations of a node's admin port. A standalone router does not have them.
 var backupRoutes = []route{
-	{method: "GET", path: "/v1/cluster/backup", op: opBackup, role: roleAdmin, noDefaultTimeout: true, handle: createBackup},
-	{method: "POST", path: "/v1/cluster/restore", op: "restore", role: roleAdmin, noDefaultTimeout: true, handle: restoreBackup},
+	{
+		method: "GET", path: "/v1/cluster/backup", op: opBackup, role: roleAdmin,
+		noDefaultTimeout: true, handle: createBackup,
+	},
+	{
+		method: "POST", path: "/v1/cluster/restore", op: "restore", role: roleAdmin,
+		noDefaultTimeout: true, handle: restoreBackup,
+	},
 }
 
-// pprofHandler serves a page of the profiler.
+// pprofHandler adapts a handler of net/http/pprof for route.handleRaw.
 func pprofHandler(page http.HandlerFunc) func(*call) { return func(c *call) { page(c.w, c.r) } }

@@ -16,22 +16,23 @@ const headerExcludeFallback = "X-Exclude-Fallback"
 const fallbackNodeDetail = "This node is ready, but it is a fallback node because it leads an active shard. " +
 	"Send requests to the other nodes while they are available."
 
-// Health is what the probes ask of the process. Its methods are safe for
-// concurrent use and answer at once, from what is known.
+// Health reports the state of the process to the probes. Its methods are safe for concurrent use, and return
+// immediately from cached state.
 type Health interface {
-	// Live gives an error only for what a restart of the process mends. It says
-	// what is wrong. An election is no reason.
+	// Live returns an error only for a fault that a restart of the process would fix. A leader election is not such
+	// a fault.
 	Live() error
-	// Started reports whether the start is over, whatever came after it.
+	// Started reports whether startup has finished. It stays true afterward.
 	Started() bool
-	// Ready reports whether requests should be sent to this process or, with strict, whether all is well,
-	// so that another one may be restarted. Per shard it says what is missing.
+	// Ready reports whether this process should receive requests, and lists what each shard lacks. With strict, it
+	// reports whether everything is healthy, so that another node can safely be restarted.
 	Ready(ctx context.Context, strict bool) api.Readiness
-	// Balanced notes that a load balancer goes by Ready. A stop gives it time to notice.
+	// RecordLoadBalancerProbe records that a load balancer polls Ready. A shutdown then leaves the load balancer
+	// time to notice that the process is not ready.
 	Balanced()
 }
 
-// probeLiveness is GET /livez.
+// probeLiveness handles GET /livez.
 func probeLiveness(c *call) error {
 	if err := c.Health.Live(); err != nil {
 		return &problems.Error{Code: problems.NotLive, Detail: "the process needs a restart: " + err.Error()}
@@ -40,7 +41,7 @@ func probeLiveness(c *call) error {
 	return nil
 }
 
-// probeStartup is GET /startupz.
+// probeStartup handles GET /startupz.
 func probeStartup(c *call) error {
 	if !c.Health.Started() {
 		return &problems.Error{Code: problems.NotReady, Detail: "the node is still starting"}
@@ -49,10 +50,10 @@ func probeStartup(c *call) error {
 	return nil
 }
 
-// probeReadiness is GET /readyz. With verbose=1 the answer lists the shards, ready or not.
+// probeReadiness handles GET /readyz. With verbose=1, the response lists the state of every shard.
 func probeReadiness(c *call) error {
 	verbose, strict := c.boolParam("verbose"), c.boolParam("strict")
-	if !verbose && !strict { // these are asked by people and tools
+	if !verbose && !strict { // Operators and tools use these parameters, but load balancers do not.
 		c.Health.Balanced()
 	}
 	state := c.Health.Ready(c.ctx, strict)
@@ -73,7 +74,7 @@ func probeReadiness(c *call) error {
 	return nil
 }
 
-// notReadyDetail names the first shard that is missing, and why.
+// notReadyDetail returns an error detail that names the first shard that is not ready, and the reason.
 func notReadyDetail(shards []api.ShardReadiness) string {
 	missing := 0
 	var first api.ShardReadiness
@@ -81,7 +82,8 @@ func notReadyDetail(shards []api.ShardReadiness) string {
 		if s.Ready {
 			continue
 		}
-		if missing++; missing == 1 {
+		missing++
+		if missing == 1 {
 			first = s
 		}
 	}

@@ -17,36 +17,36 @@ import (
 	"stockade/router/stockfile"
 )
 
-// Limits of bodies: a cart with 32 lines and everything at its longest takes
-// 5 KiB; a full batch of one-line reservations about 400 KiB.
+// These constants limit the size of request bodies. A cart with 32 lines and all fields at their maximum length
+// takes 5 KiB. A full batch of one-line reservations takes about 400 KiB.
 const (
 	maxBodyBytes      = 64 << 10
 	maxBatchBodyBytes = 4 << 20
 )
 
-// request is what a client asks for: it reads the parameters, the headers and the body, and collects
-// what is wrong with them. See params.go for the former two.
+// request holds the parsed parameters, headers and body of a request, and collects their validation errors. The
+// parsing of parameters and headers is in params.go.
 type request struct {
 	head           *eventloop.Request // Operations that run on an event loop must use this instead of r.
-	r              *http.Request      // It is nil on an event loop.
-	ctx            context.Context    // with the request's deadline
+	r              *http.Request      // r is nil on an event loop.
+	ctx            context.Context    // ctx carries the request's deadline.
 	route          *endpoint
-	allowedMethods string // without a route: the methods that the path takes
+	allowedMethods string // If route is nil, it lists the methods that the path supports.
 	pathArgs       pathArgs
 	query          url.Values
 
-	idempotencyKey string // Idempotency-Key
-	ifMatch        uint64 // 0: any version
+	idempotencyKey string
+	ifMatch        uint64 // Zero accepts any version.
 	ifNoneMatch    bool
 
-	fieldErrors []api.FieldError // what is wrong with headers, parameters, and the body as a whole
+	fieldErrors []api.FieldError // The errors in headers, parameters and the body as a whole.
 	body        *bytes.Buffer
-	bodyReader  io.LimitedReader // of the body
-	decoder     *input.Document  // the body's JSON
+	bodyReader  io.LimitedReader // bodyReader limits the size of the body.
+	decoder     *input.Document  // decoder decodes the body and collects the errors in its fields.
 }
 
-// readBody reads all of the body. It reports whether there is one to decode; when there should be
-// one, it notes why not.
+// readBody reads the whole body into c.body, and reports whether there is a body to decode. It records a validation
+// error if the body cannot be read, or if a required body is empty.
 func (c *call) readBody() bool {
 	c.body.Reset()
 	if c.r == nil {
@@ -68,8 +68,8 @@ func (c *call) readBody() bool {
 	return false
 }
 
-// receiveBody reads the body from net/http, or notes why it cannot. The limit holds for bodies of announced and of
-// unknown length. If a part is not read, the connection is closed after the response.
+// receiveBody reads the body from net/http. It records a validation error and returns false if reading fails or the
+// body is too large. The limit also applies to chunked bodies. After an oversized body, the connection is closed.
 func (c *call) receiveBody() bool {
 	limit := int64(maxBodyBytes)
 	switch c.route.body {
@@ -98,13 +98,13 @@ func (c *call) receiveBody() bool {
 	return false
 }
 
-// addBodyError notes what is wrong with the body as a whole.
+// addBodyError records a validation error for the body as a whole.
 func (q *request) addBodyError(detail string) {
 	q.fieldErrors = append(q.fieldErrors, api.FieldAt("", detail))
 }
 
-// checkContentType wants JSON in UTF-8 without a content coding. A PATCH may also say
-// that it is a merge patch, which it is in any case.
+// checkContentType records a validation error unless the body is uncompressed JSON in UTF-8. A PATCH request may
+// also use the media type of a merge patch. Its body is treated as a merge patch with either type.
 func (q *request) checkContentType() {
 	if coding := q.head.Header.Get("Content-Encoding"); coding != "" && coding != "identity" {
 		q.addHeaderError("Content-Encoding", "is not supported: send the body uncompressed")
@@ -123,12 +123,13 @@ func (q *request) checkContentType() {
 	}
 }
 
-// isSafeToRetry reports whether the request can be sent again without acting twice.
+// isSafeToRetry reports whether the client can send the request again without applying it twice.
 func (q *request) isSafeToRetry() bool {
 	return q.idempotencyKey != "" || q.route != nil && (q.route.idempotent || q.route.method == http.MethodGet)
 }
 
-// validationError gives everything that is wrong with the request, or nil.
+// validationError returns a *router.Invalid with all validation errors recorded so far. It returns nil if there are
+// none.
 func (q *request) validationError() error {
 	if len(q.fieldErrors) == 0 && len(q.decoder.Errors) == 0 {
 		return nil

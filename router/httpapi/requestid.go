@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	maxRequestIDLen       = 128 // for an ID that the client has chosen
+	maxRequestIDLen       = 128 // maxRequestIDLen limits an ID that the client has chosen.
 	generatedRequestIDLen = 26
 )
 

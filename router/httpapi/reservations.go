@@ -8,7 +8,7 @@ import (
 	"stockade/router/api"
 )
 
-// writeReservation answers with a reservation.
+// writeReservation responds with the reservation of a result, and marks the response if it is a replay.
 func (c *call) writeReservation(status int, res *allocator.Result) {
 	if res.Replayed {
 		c.setHeader(headerReplayed, "true")
@@ -17,17 +17,19 @@ func (c *call) writeReservation(status int, res *allocator.Result) {
 	c.write(status, jsonType)
 }
 
-// reserve is POST /v1/reservations.
+// reserve handles POST /v1/reservations.
 func reserve(c *call, body *api.ReserveRequest) error {
 	if err := c.authorizeLines(body.SKU, body.Lines); err != nil {
 		return err
 	}
-	c.created, c.record.reserveRequest = true, body
-	c.inFlight = c.Router.ReserveAsync(c.ctx, &api.ReserveBatchItem{IdempotencyKey: c.idempotencyKey, ReserveRequest: *body}, c.onReservationResult)
+	c.created = true
+	c.record.reserveRequest = body
+	item := &api.ReserveBatchItem{IdempotencyKey: c.idempotencyKey, ReserveRequest: *body}
+	c.inFlight = c.Router.ReserveAsync(c.ctx, item, c.onReservationResult)
 	return errResponsePending
 }
 
-// joinWaitlist is POST /v1/waitlist.
+// joinWaitlist handles POST /v1/waitlist.
 func joinWaitlist(c *call, body *api.WaitlistRequest) error {
 	if err := c.authorizeSKU(body.SKU); err != nil {
 		return err
@@ -37,7 +39,7 @@ func joinWaitlist(c *call, body *api.WaitlistRequest) error {
 	return c.writeReservationOutcome()
 }
 
-// writeReservationOutcome answers with what was decided about a reservation.
+// writeReservationOutcome responds with the reservation in c.outcome, or returns the outcome's error.
 func (c *call) writeReservationOutcome() error {
 	if c.outcome.Err != nil {
 		return c.outcome.Err
@@ -55,7 +57,7 @@ func (c *call) writeReservationOutcome() error {
 	return nil
 }
 
-// getReservation is GET /v1/reservations/{id}.
+// getReservation handles GET /v1/reservations/{id}.
 func getReservation(c *call) error {
 	r, err := c.Router.Sale(c.ctx, c.pathArgs[0])
 	if err == nil {
@@ -64,25 +66,26 @@ func getReservation(c *call) error {
 	if err != nil {
 		return err
 	}
-	if r.Created != 0 { // else see api.LateReturn
+	if r.Created != 0 { // A purged reservation has no revision (see api.LateReturn).
 		c.setETag(max(1, r.Revision))
 	}
 	c.writeReservation(http.StatusOK, &allocator.Result{Reservation: r})
 	return nil
 }
 
-// submitAction does something with the reservation that the path names.
+// submitAction starts an action on the reservation in the path. The response is written asynchronously.
 func (c *call) submitAction(a api.Action) error {
 	a.ID = c.pathArgs[0]
 	if !c.isRestrictedToPrefix() {
 		c.inFlight = c.Router.ActAsync(c.ctx, &a, c.onReservationResult)
 		return errResponsePending
 	}
-	go c.authorizeAndSubmitAction(a) // an event loop must not wait
+	go c.authorizeAndSubmitAction(a) // The authorization blocks, which an event loop must not do.
 	return errResponsePending
 }
 
-// authorizeAndSubmitAction performs an action if the token covers the SKUs of its reservation. It waits for the shard.
+// authorizeAndSubmitAction performs an action if the token covers the SKUs of its reservation. It blocks until the
+// shard responds.
 func (c *call) authorizeAndSubmitAction(a api.Action) {
 	if err := c.authorizeAction(&a); err != nil {
 		c.onReservationResult(allocator.Result{}, err)
@@ -91,19 +94,20 @@ func (c *call) authorizeAndSubmitAction(a api.Action) {
 	c.onReservationResult(c.Router.Act(c.ctx, &a))
 }
 
-// confirmReservation is POST /v1/reservations/{id}/confirm.
+// confirmReservation handles POST /v1/reservations/{id}/confirm.
 func confirmReservation(c *call, body *api.ConfirmRequest) error {
 	return c.submitAction(api.Action{Op: api.ActionConfirm, Lines: body.Lines, Revision: int64(c.ifMatch)})
 }
 
-// cancelReservation is POST /v1/reservations/{id}/cancel.
+// cancelReservation handles POST /v1/reservations/{id}/cancel.
 func cancelReservation(c *call, _ *struct{}) error {
 	return c.submitAction(api.Action{Op: api.ActionCancel})
 }
 
-// cancelByIdempotencyKey is POST /v1/reservations/cancel.
+// cancelByIdempotencyKey handles POST /v1/reservations/cancel.
 func cancelByIdempotencyKey(c *call, body *api.CancelKeyRequest) error {
-	found, _, err := c.Router.OpenReservations(c.ctx, router.OpenQuery{Key: body.IdempotencyKey, BuyerID: body.BuyerID, Ended: true, Limit: 1})
+	query := router.OpenQuery{Key: body.IdempotencyKey, BuyerID: body.BuyerID, Ended: true, Limit: 1}
+	found, _, err := c.Router.OpenReservations(c.ctx, query)
 	if err == nil && len(found) == 0 {
 		err = &router.Refusal{Code: allocator.CodeReservationNotFound}
 	}
@@ -113,7 +117,7 @@ func cancelByIdempotencyKey(c *call, body *api.CancelKeyRequest) error {
 	return c.cancelAndRespond(&found[0])
 }
 
-// cancelAndRespond cancels a reservation that was looked up.
+// cancelAndRespond cancels a reservation that the handler has already read, and responds with the result.
 func (c *call) cancelAndRespond(reservation *allocator.Reservation) error {
 	if err := c.authorizeReservation(reservation); err != nil {
 		return err
@@ -129,12 +133,12 @@ func (c *call) cancelAndRespond(reservation *allocator.Reservation) error {
 	return nil
 }
 
-// extendReservation is POST /v1/reservations/{id}/extend.
+// extendReservation handles POST /v1/reservations/{id}/extend.
 func extendReservation(c *call, body *api.ExtendRequest) error {
 	return c.submitAction(api.Action{Op: api.ActionExtend, TTLSeconds: body.TTLSeconds})
 }
 
-// changeReservation is POST /v1/reservations/{id}/change.
+// changeReservation handles POST /v1/reservations/{id}/change.
 func changeReservation(c *call, body *api.ChangeRequest) error {
 	return c.submitAction(api.Action{
 		Op: api.ActionChange, Lines: body.Lines, BuyerID: body.BuyerID, Reference: body.Reference, TTLSeconds: body.TTLSeconds,
@@ -142,35 +146,40 @@ func changeReservation(c *call, body *api.ChangeRequest) error {
 	})
 }
 
-// exchangeUnits is POST /v1/reservations/{id}/exchange.
+// exchangeUnits handles POST /v1/reservations/{id}/exchange.
 func exchangeUnits(c *call, body *api.ExchangeRequest) error {
-	return c.submitAction(api.Action{Op: api.ActionExchange, Lines: body.Lines, InsteadOf: body.InsteadOf, IdempotencyKey: c.idempotencyKey})
-}
-
-// returnUnits is POST /v1/reservations/{id}/return.
-func returnUnits(c *call, body *api.ReturnRequest) error {
 	return c.submitAction(api.Action{
-		Op: api.ActionReturn, Lines: body.Lines, BuyerID: body.BuyerID, IdempotencyKey: c.idempotencyKey, From: body.From, Disposition: body.Disposition,
-		HappenedAt: body.HappenedAt,
+		Op: api.ActionExchange, Lines: body.Lines, InsteadOf: body.InsteadOf, IdempotencyKey: c.idempotencyKey,
 	})
 }
 
-// shipReservation is POST /v1/reservations/{id}/ship.
+// returnUnits handles POST /v1/reservations/{id}/return.
+func returnUnits(c *call, body *api.ReturnRequest) error {
+	return c.submitAction(api.Action{
+		Op: api.ActionReturn, Lines: body.Lines, BuyerID: body.BuyerID, IdempotencyKey: c.idempotencyKey,
+		From: body.From, Disposition: body.Disposition, HappenedAt: body.HappenedAt,
+	})
+}
+
+// shipReservation handles POST /v1/reservations/{id}/ship.
 func shipReservation(c *call, body *api.ShipRequest) error {
 	if len(body.Lines) > 0 && c.idempotencyKey == "" {
 		c.addHeaderError(headerIdempotencyKey, "is required with lines, so that a retry does not record the shipment twice")
 		return c.validationError()
 	}
-	return c.submitAction(api.Action{Op: api.ActionShip, Lines: body.Lines, IdempotencyKey: c.idempotencyKey, HappenedAt: body.HappenedAt})
+	return c.submitAction(api.Action{
+		Op: api.ActionShip, Lines: body.Lines, IdempotencyKey: c.idempotencyKey, HappenedAt: body.HappenedAt,
+	})
 }
 
-// getAvailability is GET /v1/skus/{sku}/availability.
+// getAvailability handles GET /v1/skus/{sku}/availability.
 func getAvailability(c *call) error {
-	c.Router.AvailabilityAsync(c.ctx, c.pathArgs[0], c.wantsStrongConsistency(), asyncJSONCallback(c, http.StatusOK, func(a *api.Availability) any { return a }))
+	respond := asyncJSONCallback(c, http.StatusOK, func(a *api.Availability) any { return a })
+	c.Router.AvailabilityAsync(c.ctx, c.pathArgs[0], c.wantsStrongConsistency(), respond)
 	return errResponsePending
 }
 
-// getAvailabilities is POST /v1/availability.
+// getAvailabilities handles POST /v1/availability.
 func getAvailabilities(c *call, body *api.AvailabilityRequest) error {
 	names, err := c.authorizeSKUs(body.SKUs)
 	if err != nil {
@@ -180,7 +189,7 @@ func getAvailabilities(c *call, body *api.AvailabilityRequest) error {
 	return c.writeJSONOrFail(api.AvailabilityList{Data: known, Unknown: unknown, Total: api.TotalOf(known)}, err)
 }
 
-// listAvailability is GET /v1/availability.
+// listAvailability handles GET /v1/availability.
 func listAvailability(c *call) error {
 	prefix := c.query.Get("prefix")
 	if err := c.authorizeSKU(prefix); err != nil {
@@ -198,26 +207,28 @@ func listAvailability(c *call) error {
 	return c.writeJSONOrFail(page, err)
 }
 
-// getAdmission is GET /v1/skus/{sku}/admission: what a waiting room needs of an availability.
+// getAdmission handles GET /v1/skus/{sku}/admission, which reports how many visitors a waiting room can admit.
 func getAdmission(c *call) error {
 	c.Router.AvailabilityAsync(c.ctx, c.pathArgs[0], false, asyncJSONCallback(c, http.StatusOK, toAPIAdmission))
 	return errResponsePending
 }
 
 func toAPIAdmission(a *api.Availability) any {
-	return &api.Admission{SKU: a.SKU, Admit: a.Available, AsOf: a.AsOf, MoreLater: a.Status != api.SaleEnded && (!a.SoldOut || a.MayReturn)}
+	moreLater := a.Status != api.SaleEnded && (!a.SoldOut || a.MayReturn)
+	return &api.Admission{SKU: a.SKU, Admit: a.Available, AsOf: a.AsOf, MoreLater: moreLater}
 }
 
-// createPurchaseToken is POST /v1/tokens.
+// createPurchaseToken handles POST /v1/tokens.
 func createPurchaseToken(c *call, body *api.PurchaseTokenRequest) error {
 	if err := c.authorizeSKU(body.SKU); err != nil {
 		return err
 	}
-	c.Router.PurchaseTokenAsync(c.ctx, body, asyncJSONCallback(c, http.StatusCreated, func(t *api.PurchaseToken) any { return t }))
+	respond := asyncJSONCallback(c, http.StatusCreated, func(t *api.PurchaseToken) any { return t })
+	c.Router.PurchaseTokenAsync(c.ctx, body, respond)
 	return errResponsePending
 }
 
-// listNodes is GET /v1/nodes.
+// listNodes handles GET /v1/nodes.
 func listNodes(c *call) error {
 	v, err := c.Router.Nodes(c.ctx)
 	list := api.NodeList{ClusterID: v.ClusterID, Nodes: make([]api.NodeAddress, len(v.Nodes))}

@@ -10,32 +10,32 @@ import (
 	"stockade/router/eventloop"
 )
 
-// response is what a client gets. An operation answers with one of its methods, which writes all of it.
-// The few that write their answer in pieces use w, and cannot run on an event loop.
+// response holds the state of the response to a request. Most handlers call one of its write methods, which send
+// the whole response. Handlers that stream their response use w directly, and cannot run on an event loop.
 type response struct {
-	loopResponse *eventloop.Response // It is nil unless the request is served on an event loop.
-	w            http.ResponseWriter // It is nil on an event loop.
+	loopResponse *eventloop.Response // loopResponse is nil unless the request is served on an event loop.
+	w            http.ResponseWriter // w is nil on an event loop.
 
-	id      []byte // Request-Id
-	noBody  bool   // the method is HEAD
-	created bool   // the request made what it is answered with
-	out     []byte // the body
+	id      []byte // The value of the Request-Id header.
+	noBody  bool   // The method is HEAD.
+	created bool   // The request creates a reservation, so success is status 201.
+	out     []byte // The buffer for the body.
 
-	retryAfterSeconds int // Seconds for the Retry-After header; 0 means the default.
+	retryAfterSeconds int // The value of Retry-After, or 0 for the default.
 
-	status int    // 0 while there is no answer
-	code   string // what the answer counts as in the metrics
+	status int    // status is 0 until the response has begun.
+	code   string // The error code for the metrics and the log, or codeOK.
 }
 
 var newline = []byte("\n")
 
-// writeJSON answers with a document of package api.
+// writeJSON responds with v as JSON.
 func (r *response) writeJSON(status int, v any) {
 	r.out = appendJSON(r.out[:0], v)
 	r.write(status, jsonType)
 }
 
-// writeJSONOrFail answers with a document, or returns the error.
+// writeJSONOrFail responds with status 200 and v if err is nil. Otherwise, it writes nothing and returns err.
 func (r *response) writeJSONOrFail(v any, err error) error {
 	if err == nil {
 		r.writeJSON(http.StatusOK, v)
@@ -43,7 +43,7 @@ func (r *response) writeJSONOrFail(v any, err error) error {
 	return err
 }
 
-// writeNoContentOrFail answers that it is done, or returns the error.
+// writeNoContentOrFail responds with status 204 if err is nil. Otherwise, it writes nothing and returns err.
 func (r *response) writeNoContentOrFail(err error) error {
 	if err == nil {
 		r.status = http.StatusNoContent
@@ -53,7 +53,7 @@ func (r *response) writeNoContentOrFail(err error) error {
 	return err
 }
 
-// writeHTML answers with HTML.
+// writeHTML responds with the page that the named template renders from data.
 func (r *response) writeHTML(name string, data any) error {
 	var b bytes.Buffer
 	if err := pageTemplates.ExecuteTemplate(&b, name, data); err != nil {
@@ -68,23 +68,23 @@ func (r *response) writeHTML(name string, data any) error {
 	return nil
 }
 
-// writeText answers with plain text.
+// writeText responds with status 200 and plain text.
 func (r *response) writeText(s string) {
 	r.out = append(r.out[:0], s...)
 	r.write(http.StatusOK, plainTextType)
 }
 
-// setETag sets the ETag: the version of a SKU's policy, or the revision of a reservation, in quotes.
+// setETag sets the ETag header to the version of a SKU's policy or the revision of a reservation.
 func (r *response) setETag(version uint64) {
 	var buffer [24]byte
 	tag := strconv.AppendUint(append(buffer[:0], '"'), version, 10)
 	r.setHeaderBytes("Etag", append(tag, '"'))
 }
 
-// writeProblem writes a problem document.
+// writeProblem responds with a problem, and adds Retry-After for status 429 and 503.
 func (r *response) writeProblem(p *api.Problem) {
 	if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests {
-		const defaultSeconds = 1 // an election takes about a second, and a full queue empties faster
+		const defaultSeconds = 1 // An election takes about a second, and a full queue drains faster.
 		r.setHeader("Retry-After", strconv.Itoa(cmp.Or(r.retryAfterSeconds, defaultSeconds)))
 	}
 	r.code = p.Code
@@ -92,11 +92,11 @@ func (r *response) writeProblem(p *api.Problem) {
 	r.write(p.Status, api.ProblemType)
 }
 
-// maxAutoContentLength is up to how long a body net/http tells its length by itself: it has 2,048
-// bytes in hand when the handler returns.
+// maxAutoContentLength is the body size up to which net/http sets Content-Length itself. It does so if the whole
+// body fits into its buffer of 2,048 bytes.
 const maxAutoContentLength = 2000
 
-// write sends what is in r.out, and ends the last line, for people at a terminal.
+// write sends r.out as the whole response. It ends the body with a newline, for readability in a terminal.
 func (r *response) write(status int, contentType string) {
 	r.status = status
 	if !bytes.HasSuffix(r.out, newline) {
@@ -118,7 +118,7 @@ func (r *response) write(status int, contentType string) {
 	}
 }
 
-// headerWithDefaults sets what every answer has, and returns the header of w.
+// headerWithDefaults sets the headers that every response has, and returns the header map of w.
 func (r *response) headerWithDefaults() http.Header {
 	r.setCommonHeaders()
 	return r.w.Header()

@@ -12,53 +12,60 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// route is one operation of the API: the method and path it answers, and how.
+// route describes one operation of the API: its method and path, its handler, and the rules for its requests.
 type route struct {
-	method      string // GET answers HEAD too
-	path        string // a segment in braces is a parameter; a last segment * is the rest
-	op          string // the operation's name in metrics and in the OpenAPI document
+	method string // A GET route also serves HEAD.
+	// A segment in braces is a parameter. A final * matches the rest of the path.
+	path        string
+	op          string // The operation's name in the metrics and the OpenAPI document.
 	queryParams []string
 	handle      func(*call) error
-	handleRaw   func(*call) // instead of handle: writes its answer itself and knows its own parameters
+	// handleRaw replaces handle for a route that parses its own parameters and writes its own response.
+	handleRaw func(*call)
 
-	role            clusterconfig.Role                        // that a token needs; forgotten: an administrator's
-	readState       func(context.Context, *call) (any, error) // reads what the operation changes, for the log; see audit.go
-	checksSKUPrefix bool                                      // a token for some SKUs only is good for it: the operation compares them itself
+	// The role that the token must have. If it is empty, any valid token is accepted.
+	role clusterconfig.Role
+	// readState reads the state that the operation changes, for the audit log. It may be nil.
+	readState func(context.Context, *call) (any, error)
+	// The handler checks a token's SKU prefix itself, so restricted tokens may call it.
+	checksSKUPrefix bool
 
-	noDefaultTimeout bool // the body may ask for more time: without X-Timeout-Ms the router sets the deadline
-	async            bool // handle does not wait for anything: it may return errResponsePending
-	body             bodyKind
-	requiresKey      bool // an Idempotency-Key is required
-	ignoresParams    bool // parameters are ignored
-	idempotent       bool // doing it again does no harm, even without a key
+	// Without X-Timeout-Ms, the request has no deadline, or the router derives one from the body.
+	noDefaultTimeout bool
+	// The handler never blocks, so it can run on an event loop. It may return errResponsePending.
+	async         bool
+	body          bodyKind
+	requiresKey   bool // The Idempotency-Key header is required.
+	ignoresParams bool // Invalid parameters and headers are ignored.
+	idempotent    bool // A retry is harmless even without an idempotency key.
 }
 
-// bodyKind is what the body of a request is.
+// bodyKind is the kind of request body that a route accepts.
 type bodyKind uint8
 
 const (
-	bodyJSON         bodyKind = iota // one JSON document
-	bodyOptionalJSON                 // the same, or nothing
-	bodyBatch                        // a document with a list of items, which have their own idempotency keys
-	bodyStockFile                    // a line for each item, and no JSON document
+	bodyJSON         bodyKind = iota // One JSON object.
+	bodyOptionalJSON                 // One JSON object, or an empty body.
+	bodyBatch                        // A large JSON object with a list of items.
+	bodyStockFile                    // A stock file in any supported format.
 )
 
-// endpoint is a route with what it takes to find it and to count its answers.
+// endpoint is a route together with its parsed path and its metrics.
 type endpoint struct {
 	route
 	segments   []string
-	pathParams []string            // those of the path
-	durations  prometheus.Observer // nil: of a rare operation, which has its series when it is used
+	pathParams []string            // The names of the path parameters, in order.
+	durations  prometheus.Observer // durations is nil for rare operations, whose series is created on first use.
 	responses  *responseCounters
 }
 
-// routeTable finds the route of a request. It does not change once it is built.
+// routeTable finds the route of a request. It is immutable after construction.
 type routeTable struct {
-	byExactPath map[string][]*endpoint // by path, of routes without a parameter
+	byExactPath map[string][]*endpoint // The routes without parameters or wildcards.
 	withPattern []*endpoint
 }
 
-// newRouteTable builds the table of some routes.
+// newRouteTable builds a routeTable, and creates the initial metric series of its routes.
 func newRouteTable(routes []route, m *Metrics) *routeTable {
 	t := &routeTable{byExactPath: make(map[string][]*endpoint)}
 	for i := range routes {
@@ -82,12 +89,11 @@ func newRouteTable(routes []route, m *Metrics) *routeTable {
 	return t
 }
 
-// pathArgs are the parameters of a path, in their order.
+// pathArgs holds the values of a path's parameters, in order.
 type pathArgs [2]string
 
-// find gives the route for a method and an escaped path, and the path's
-// parameters. Without a route, allow lists the methods that the path takes; it
-// is empty when the path is not known at all.
+// find returns the endpoint for a method and an escaped path, and the values of the path's parameters. If no route
+// matches, r is nil and allow lists the methods that the path supports. allow is empty if the path is unknown.
 func (t *routeTable) find(method, path string) (r *endpoint, args pathArgs, allow string) {
 	if method == http.MethodHead {
 		method = http.MethodGet
@@ -111,7 +117,7 @@ func (t *routeTable) find(method, path string) (r *endpoint, args pathArgs, allo
 	return nil, args, allow
 }
 
-// appendAllowedMethod adds a method to the value of an Allow header.
+// appendAllowedMethod adds a method to the value of an Allow header. GET also adds HEAD.
 func appendAllowedMethod(allow, method string) string {
 	if method == http.MethodGet {
 		method = "GET, HEAD"
@@ -122,7 +128,7 @@ func appendAllowedMethod(allow, method string) string {
 	return allow + ", " + method
 }
 
-// match reports whether an escaped path is the route's, and gives its parameters.
+// match reports whether an escaped path matches the route's pattern, and returns the values of its parameters.
 func (r *endpoint) match(path string) (args pathArgs, ok bool) {
 	rest, more := strings.CutPrefix(path, "/")
 	if !more {
@@ -151,7 +157,8 @@ func (r *endpoint) match(path string) (args pathArgs, ok bool) {
 		if want == "{sku}" {
 			unescaped = input.PathName(unescaped)
 		}
-		args[n], n = unescaped, n+1
+		args[n] = unescaped
+		n++
 	}
 	return args, !more
 }

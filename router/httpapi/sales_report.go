@@ -12,7 +12,8 @@ import (
 	"stockade/router/history"
 )
 
-// getSalesReport is GET /v1/sales: what became of each SKU that somebody has asked for within a time.
+// getSalesReport handles GET /v1/sales. It responds with the totals of each SKU that had reserve requests in a time
+// range.
 func getSalesReport(c *call) error {
 	after, err := base64.RawURLEncoding.DecodeString(c.query.Get("cursor"))
 	if err != nil {
@@ -27,7 +28,8 @@ func getSalesReport(c *call) error {
 	for i := range sales {
 		names[i] = allocator.SKU(sales[i].SKU)
 	}
-	current, err := c.Router.Documents(c.ctx, slices.DeleteFunc(names, func(sku allocator.SKU) bool { return !allocator.ValidSKU(sku) }))
+	names = slices.DeleteFunc(names, func(sku allocator.SKU) bool { return !allocator.ValidSKU(sku) })
+	current, err := c.Router.Documents(c.ctx, names)
 	if err != nil {
 		return err
 	}
@@ -36,23 +38,31 @@ func getSalesReport(c *call) error {
 		bySKU[current[i].SKU] = &current[i]
 	}
 	page := api.SalesPage{
-		Since: api.Time(span.From * 1000), Until: api.Time(span.To * 1000), Data: make([]api.SKUSale, len(sales)),
-		NextCursor: nextCursorOrNil(base64.RawURLEncoding.EncodeToString([]byte(last))), Silent: append([]string{}, unreachable...),
+		Since:      api.Time(span.From * 1000),
+		Until:      api.Time(span.To * 1000),
+		Data:       make([]api.SKUSale, len(sales)),
+		NextCursor: nextCursorOrNil(base64.RawURLEncoding.EncodeToString([]byte(last))),
+		Silent:     append([]string{}, unreachable...),
 	}
-	const parallel = 4 // each asks all nodes
+	const parallel = 4 // Each summary may query all nodes.
 	_ = router.InParallel(parallel, len(sales), func(i int) error {
 		page.Data[i] = c.summarizeSales(&sales[i], bySKU[sales[i].SKU], span)
 		return nil
 	})
-	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTimeout)) // the time for an answer may be over
+	// The original write deadline may have passed.
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	return c.writeJSONOrFail(&page, nil)
 }
 
-// summarizeSales adds a sale up. now is nil if its SKU was deleted.
+// summarizeSales adds up the sales history of one SKU, and finds when it first sold out. current is nil if the SKU
+// was deleted.
 func (c *call) summarizeSales(sale *history.Sale, current *api.SKU, within history.Span) api.SKUSale {
 	s := api.SKUSale{SKU: sale.SKU}
 	for _, r := range sale.Steps {
-		s.Held, s.Sold, s.Freed, s.RefusedGone = s.Held+r.Held, s.Sold+r.Sold, s.Freed+r.Freed, s.RefusedGone+r.Answers[history.Gone]
+		s.Held += r.Held
+		s.Sold += r.Sold
+		s.Freed += r.Freed
+		s.RefusedGone += r.Answers[history.Gone]
 		s.Returned += r.Returned
 		for code, n := range r.Answers {
 			if code != codeOK && code != history.Gone {
@@ -67,14 +77,16 @@ func (c *call) summarizeSales(sale *history.Sale, current *api.SKU, within histo
 	for _, span := range sale.Suspects(current.Available) {
 		span.From, span.To = max(span.From, within.From), min(span.To, within.To)
 		rows, _ := c.History.Levels(c.ctx, span, *current)
-		if s.SoldOutAt = firstSoldOutAt(rows); s.SoldOutAt != 0 {
+		s.SoldOutAt = firstSoldOutAt(rows)
+		if s.SoldOutAt != 0 {
 			break
 		}
 	}
 	return s
 }
 
-// firstSoldOutAt is when there was nothing for sale for the first time; 0: never.
+// firstSoldOutAt returns the time of the first row with sales in which the SKU had stock but no available units. It
+// returns 0 if there is no such row.
 func firstSoldOutAt(rows []api.HistoryRow) api.Time {
 	for _, r := range rows {
 		if history.HasSales(r) && r.Available == 0 && r.OnHand+r.Reserved+r.Committed > 0 {

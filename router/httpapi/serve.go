@@ -17,26 +17,26 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// The media types of bodies.
+// These are the media types of JSON request bodies.
 const (
 	jsonType       = "application/json"
 	mergePatchType = "application/merge-patch+json" // RFC 7396
 )
 
-// portHandler is one of the handlers: its routes, and what all of them share.
+// portHandler is the HTTP handler of the data port or the admin port.
 type portHandler struct {
 	Config
 	routes      *routeTable
 	idCodec     allocator.IDMark
 	originGuard *http.CrossOriginProtection
 
-	portName  string       // "data port" or "admin port", for error messages
-	otherPort *portHandler // the handler of the other port; nil in some tests
+	portName  string       // portName is "data port" or "admin port", for error messages.
+	otherPort *portHandler // otherPort is nil in some tests.
 
-	deniedClients *rejectlog.Log // whose refused requests have been logged
+	deniedClients *rejectlog.Log // deniedClients limits how often a client's denied requests are logged.
 }
 
-// ServeHTTP answers one request, and waits for what decides it.
+// ServeHTTP implements http.Handler. It blocks until the response is written, even for an asynchronous operation.
 func (a *portHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := newCall(a)
 	c.w, c.r = w, r
@@ -48,8 +48,8 @@ func (a *portHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// ServeAsync implements eventloop.Handler: it serves requests whose operation needs no goroutine
-// that waits.
+// ServeAsync implements eventloop.Handler. It serves a request if its route is asynchronous, and returns false
+// otherwise.
 func (a *portHandler) ServeAsync(x *eventloop.Exchange) bool {
 	route, args, _ := a.routes.find(x.Request.Method, x.Request.Path)
 	if route == nil || !route.async {
@@ -67,8 +67,8 @@ func (a *portHandler) ServeAsync(x *eventloop.Exchange) bool {
 	return true
 }
 
-// runStep runs a part of an operation, and answers with the error that it returns. It reports
-// whether the request has its answer: then the call must not be used any more.
+// runStep runs a handler or a responder, and writes the error response if that fails or panics. It reports whether
+// the request is finished, in which case the call must not be used again.
 func (c *call) runStep(step func() error) (finished bool) {
 	finished = true
 	defer func() {
@@ -86,13 +86,14 @@ func (c *call) runStep(step func() error) (finished bool) {
 	return finished
 }
 
-// finishRequest counts the answer and gives the call back.
+// finishRequest records the request in the logs, the sales history, the metrics and the trace, and releases the
+// call.
 func (c *call) finishRequest() {
 	c.logForAudit()
 	m := c.Metrics
 	status, code := c.status, c.code
 	if code == problems.UnknownOutcome && errors.Is(c.head.Context.Err(), context.Canceled) {
-		status, code = statusClientGone, codeClientGone // nobody was told, and nothing was wrong
+		status, code = statusClientGone, codeClientGone // The client disconnected, which is not a server failure.
 	}
 	if !c.outcome.Replayed {
 		c.recordInSalesHistory(c.record.reserveRequest, code, &c.outcome)
@@ -107,7 +108,7 @@ func (c *call) finishRequest() {
 	}
 }
 
-// finishTrace ends the trace of a request here.
+// finishTrace ends the request's trace span.
 func (c *call) finishTrace() {
 	path := ""
 	if c.route != nil {
@@ -118,7 +119,8 @@ func (c *call) finishTrace() {
 	c.record.span.Answered(c.head.Method, path, c.status)
 }
 
-// dispatch runs the operation of the request's route.
+// dispatch authorizes the request, sets its deadline, parses its parameters and headers, and calls the route's
+// handler.
 func (c *call) dispatch() error {
 	if c.route == nil {
 		return noRouteError(c)
@@ -134,7 +136,7 @@ func (c *call) dispatch() error {
 	}
 	if c.route.handleRaw != nil {
 		c.headerWithDefaults()
-		c.status = http.StatusOK // as far as is known: it writes its answer itself
+		c.status = http.StatusOK // The handler writes its own response, so the real status is unknown.
 		c.route.handleRaw(c)
 		return nil
 	}
@@ -150,7 +152,8 @@ func (c *call) dispatch() error {
 	}
 	c.parseParameters()
 	if c.route.method != http.MethodGet {
-		c.parseWriteHeaders() // and then the body, see with
+		// withBody reports any validation errors, after it has read the body too.
+		c.parseWriteHeaders()
 	} else if err := c.validationError(); err != nil && !c.route.ignoresParams {
 		return err
 	}
@@ -167,7 +170,8 @@ func (c *call) checkOrigin() error {
 	return c.originGuard.Check(&http.Request{Method: c.head.Method, Host: c.head.Host, Header: header})
 }
 
-// deadlineOnlyContext is a context that says when its time ends, and has no timer for it.
+// deadlineOnlyContext is a context that reports a deadline, but is not canceled when the deadline passes. It saves
+// the cost of a timer for asynchronous operations, which enforce the deadline themselves.
 type deadlineOnlyContext struct {
 	context.Context
 	deadline time.Time
@@ -176,7 +180,8 @@ type deadlineOnlyContext struct {
 // Deadline implements context.Context.
 func (d deadlineOnlyContext) Deadline() (time.Time, bool) { return d.deadline, true }
 
-// noRouteError says why no route answers.
+// noRouteError returns the 404 or 405 error for a request that matches no route. The error names the other port if
+// that port serves the request.
 func noRouteError(c *call) error {
 	advice := ""
 	if c.otherPort != nil {
@@ -192,25 +197,26 @@ func noRouteError(c *call) error {
 	return &problems.Error{Code: problems.Method, Detail: "the path supports only " + c.allowedMethods + " on the " + c.portName + advice}
 }
 
-// handlePanic answers a request whose handler panicked, if it has no answer yet.
+// handlePanic takes the result of recover. It logs a handler's panic and responds with status 500, or aborts the
+// connection if the response has already begun.
 func (c *call) handlePanic(recovered any) {
 	if recovered == nil {
 		return
 	}
 	c.record.panicked = true
 	if err, ok := recovered.(error); ok && errors.Is(err, http.ErrAbortHandler) {
-		panic(http.ErrAbortHandler) // the handler's way to end a connection
+		panic(http.ErrAbortHandler) // The handler wants to abort the connection.
 	}
 	c.Metrics.panics.Inc()
 	c.Log.Error("request handler panicked", "operation", c.operationName(), "request_id", c.requestID(),
 		"panic", fmt.Sprint(recovered), "stack", string(debug.Stack()))
 	if c.status != 0 {
-		panic(http.ErrAbortHandler) // half an answer is out: only the connection can tell
+		panic(http.ErrAbortHandler) // Only a broken connection can show that the response is incomplete.
 	}
 	c.writeProblem(problems.Bug())
 }
 
-// operationName names the operation.
+// operationName returns the name of the request's operation, or opNone if no route matched.
 func (q *request) operationName() string {
 	if q.route == nil {
 		return opNone
@@ -218,9 +224,11 @@ func (q *request) operationName() string {
 	return q.route.op
 }
 
-// writeError answers with a problem.
+// writeError responds with the problem that corresponds to err. It logs internal errors.
 func (c *call) writeError(err error) {
-	p := problems.Describe(err, problems.Origin{IDs: c.idCodec, Op: c.operationName(), Keyed: c.isSafeToRetry(), CreateOnly: c.ifNoneMatch})
+	p := problems.Describe(err, problems.Origin{
+		IDs: c.idCodec, Op: c.operationName(), Keyed: c.isSafeToRetry(), CreateOnly: c.ifNoneMatch,
+	})
 	if p.Code == problems.Internal {
 		c.Log.Error("internal error in request", "operation", c.operationName(), "request_id", c.requestID(), "error", err)
 	}

@@ -8,7 +8,7 @@ import (
 	"stockade/router/httpapi/input"
 )
 
-// listSKUs is GET /v1/skus.
+// listSKUs handles GET /v1/skus.
 func listSKUs(c *call) error {
 	s := input.Selection(c.query.Get("prefix"), c.query.Get("search"), c.query.Get("filter"))
 	if err := c.authorizeSKU(s.Prefix); err != nil {
@@ -31,7 +31,7 @@ func listSKUs(c *call) error {
 	for i := range rows {
 		page.Data[i] = router.Summary(&rows[i])
 	}
-	if strings.Contains(c.query.Get("with"), "available") { // what only all shards together know
+	if strings.Contains(c.query.Get("with"), "available") { // This needs a read of all shards, so it is optional.
 		available, err := c.Router.AvailableOf(c.ctx, router.NamesOf(rows))
 		if err != nil {
 			return err
@@ -49,7 +49,7 @@ func listSKUs(c *call) error {
 	return c.writeJSONOrFail(page, err)
 }
 
-// getSKUs is POST /v1/stock.
+// getSKUs handles POST /v1/stock.
 func getSKUs(c *call, body *api.AvailabilityRequest) error {
 	names, err := c.authorizeSKUs(body.SKUs)
 	if err != nil {
@@ -59,7 +59,7 @@ func getSKUs(c *call, body *api.AvailabilityRequest) error {
 	return c.writeJSONOrFail(api.SKUList{Data: all}, err)
 }
 
-// listBusiestSKUs answers with the SKUs that are asked for most. It has one page.
+// listBusiestSKUs responds with the SKUs that have the highest request rates. The list has only one page.
 func listBusiestSKUs(c *call, prefix string) error {
 	page := api.SKUPage{Data: []api.SKUSummary{}}
 	for _, busy := range c.Watch.Busy(c.ctx, c.Router) {
@@ -72,8 +72,19 @@ func listBusiestSKUs(c *call, prefix string) error {
 		}
 		v := stock.SKU()
 		page.Data = append(page.Data, api.SKUSummary{
-			SKU: v.SKU, Name: api.NameIn(v.Metadata), Version: v.Version, Paused: v.Paused, OnHand: v.OnHand, Booked: v.Booked, Short: v.Short, Available: &v.Available, Rate: &busy.Rate,
-			SafetyStock: int64(stock.Anchor.Policy.SafetyStock), Policy: v.Policy, CreatedAt: v.CreatedAt, UpdatedAt: v.UpdatedAt,
+			SKU:         v.SKU,
+			Name:        api.NameIn(v.Metadata),
+			Version:     v.Version,
+			Paused:      v.Paused,
+			OnHand:      v.OnHand,
+			Booked:      v.Booked,
+			Short:       v.Short,
+			Available:   &v.Available,
+			Rate:        &busy.Rate,
+			SafetyStock: int64(stock.Anchor.Policy.SafetyStock),
+			Policy:      v.Policy,
+			CreatedAt:   v.CreatedAt,
+			UpdatedAt:   v.UpdatedAt,
 		})
 	}
 	return c.writeJSONOrFail(page, nil)

@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// readBackTimeout is how long reading a SKU after a change may take. The change is done
-	// by then: its answer must not hang on a shard that can't be read.
+	// readBackTimeout limits a read of a SKU for the response or the audit log of a change. An unreachable shard
+	// must not delay the response to a change that has succeeded.
 	readBackTimeout = 500 * time.Millisecond
 
-	defaultPageSize = 100 // rows on a page of a list
+	defaultPageSize = 100
 )
 
-// putSKU is PUT /v1/skus/{sku}.
+// putSKU handles PUT /v1/skus/{sku}.
 func putSKU(c *call, body *api.PutSKURequest) error {
 	if c.hasIfMatch() && c.ifMatch == 0 && body.OnHand != nil {
 		c.addHeaderError(headerIfMatch, "cannot be * together with on_hand: * replaces an existing SKU, and on_hand creates a new one")
@@ -37,11 +37,14 @@ func putSKU(c *call, body *api.PutSKURequest) error {
 	}))
 }
 
-// checkSaleStartNotDropped refuses to drop the time when a sale is to open, unless the client says by If-Match what it replaces. Who
-// wants to change a limit with PUT would open the sale.
+// checkSaleStartNotDropped rejects a PUT that omits a future sale_starts_at, unless the request has a precondition
+// or creates the SKU. Otherwise, a client that only wanted to change a limit would open the sale by accident.
 func (c *call) checkSaleStartNotDropped(body *api.PutSKURequest) error {
 	current, exists := c.record.stateBefore.(skuState)
-	if !exists || c.hasIfMatch() || c.ifNoneMatch || body.OnHand != nil || body.SaleStartsAt != 0 || current.SaleStartsAt <= api.TimeOf(c.record.startedAt) {
+	if !exists || c.hasIfMatch() || c.ifNoneMatch || body.OnHand != nil {
+		return nil
+	}
+	if body.SaleStartsAt != 0 || current.SaleStartsAt <= api.TimeOf(c.record.startedAt) {
 		return nil
 	}
 	return &problems.Error{Code: problems.SaleStartDropped, Detail: fmt.Sprintf(
@@ -49,8 +52,8 @@ func (c *call) checkSaleStartNotDropped(body *api.PutSKURequest) error {
 		c.pathArgs[0], current.SaleStartsAt)}
 }
 
-// patchSKU is PATCH /v1/skus/{sku}. The body was read once, to find what is wrong with it alone.
-// Here it is read again, onto the policy that it changes.
+// patchSKU handles PATCH /v1/skus/{sku}. withBody has decoded the body once, to validate it on its own. patchSKU
+// decodes it again on top of the SKU's current policy.
 func patchSKU(c *call, _ *api.PatchSKURequest) error {
 	return c.writeChangedSKU(c.Router.PatchSKU(c.ctx, c.pathArgs[0], c.ifMatch, func(policy *api.PatchSKURequest) error {
 		c.decoder.Read(c.body.Bytes(), policy)
@@ -58,24 +61,24 @@ func patchSKU(c *call, _ *api.PatchSKURequest) error {
 	}))
 }
 
-// deleteSKU is DELETE /v1/skus/{sku}.
+// deleteSKU handles DELETE /v1/skus/{sku}.
 func deleteSKU(c *call, _ *struct{}) error {
 	return c.writeNoContentOrFail(c.Router.DeleteSKU(c.ctx, c.pathArgs[0], c.ifMatch))
 }
 
-// restockSKU is POST /v1/skus/{sku}/restock.
+// restockSKU handles POST /v1/skus/{sku}/restock.
 func restockSKU(c *call, body *api.RestockRequest) error {
 	c.record.auditDetail = body
 	return c.writeChangedSKU(c.Router.Restock(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
 }
 
-// adjustStock is POST /v1/skus/{sku}/adjust.
+// adjustStock handles POST /v1/skus/{sku}/adjust.
 func adjustStock(c *call, body *api.AdjustRequest) error {
 	c.record.auditDetail = body
 	return c.writeChangedSKU(c.Router.Adjust(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
 }
 
-// moveStock is POST /v1/skus/{sku}/move.
+// moveStock handles POST /v1/skus/{sku}/move.
 func moveStock(c *call, body *api.MoveRequest) error {
 	c.record.auditDetail = body
 	if err := c.authorizeSKU(body.ToSKU); err != nil {
@@ -84,28 +87,28 @@ func moveStock(c *call, body *api.MoveRequest) error {
 	return c.writeChangedSKU(c.Router.Move(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
 }
 
-// countSKU is POST /v1/skus/{sku}/count.
+// countSKU handles POST /v1/skus/{sku}/count.
 func countSKU(c *call, body *api.CountRequest) error {
 	c.record.auditDetail = body
 	item := api.CountItem{SKU: c.pathArgs[0], IdempotencyKey: c.idempotencyKey, CountRequest: *body}
 	return c.writeChangedSKU(c.Router.Count(c.ctx, router.CountItem{CountItem: item, WrittenAt: c.decoder.WrittenTime(0)}))
 }
 
-// shipSKU is POST /v1/skus/{sku}/ship.
+// shipSKU handles POST /v1/skus/{sku}/ship.
 func shipSKU(c *call, body *api.ShipSKURequest) error {
 	c.record.auditDetail = body
 	return c.writeChangedSKU(c.Router.ShipSold(c.ctx, c.pathArgs[0], body))
 }
 
-// pauseHandler is POST /v1/skus/{sku}/pause and /resume.
+// pauseHandler returns the handler of POST /v1/skus/{sku}/pause or, if paused is false, of /resume.
 func pauseHandler(paused bool) func(*call, *struct{}) error {
 	return func(c *call, _ *struct{}) error {
 		return c.writeChangedSKU(c.Router.SetPaused(c.ctx, c.pathArgs[0], paused))
 	}
 }
 
-// writeChangedSKU answers with the SKU after a change, or with its error. When the SKU can't be read the
-// change is done all the same, so the answer is then only what is known of it.
+// writeChangedSKU responds with the state of the SKU after a change, or returns the error of the change. If the SKU
+// cannot be read, the change has still succeeded, so the response contains only the SKU's name, version and effect.
 func (c *call) writeChangedSKU(res router.Changed, err error) error {
 	if err != nil {
 		return err
@@ -132,7 +135,7 @@ func (c *call) writeChangedSKU(res router.Changed, err error) error {
 	return nil
 }
 
-// getSKU is GET /v1/skus/{sku}.
+// getSKU handles GET /v1/skus/{sku}.
 func getSKU(c *call) error {
 	stock, err := c.Router.Stock(c.ctx, c.pathArgs[0], c.wantsStrongConsistency())
 	if err != nil {
@@ -142,7 +145,7 @@ func getSKU(c *call) error {
 	return c.writeJSONOrFail(stock.SKU(), nil)
 }
 
-// reconcileStock is GET /v1/skus/{sku}/audit.
+// reconcileStock handles GET /v1/skus/{sku}/audit.
 func reconcileStock(c *call) error {
 	stock, err := c.Router.Stock(c.ctx, c.pathArgs[0], true)
 	if err != nil {
@@ -151,7 +154,7 @@ func reconcileStock(c *call) error {
 	return c.writeJSONOrFail(stock.Audit(), nil)
 }
 
-// pageSize is how many rows the client wants.
+// pageSize returns the value of the limit parameter, or defaultPageSize.
 func (q *request) pageSize() int {
 	if n, err := strconv.Atoi(q.query.Get("limit")); err == nil {
 		return n
@@ -159,7 +162,8 @@ func (q *request) pageSize() int {
 	return defaultPageSize
 }
 
-// nextCursorOrNil is the cursor of the next page as documents have it.
+// nextCursorOrNil returns the next_cursor field for a page. It returns nil for an empty cursor, which marks the
+// last page.
 func nextCursorOrNil(cursor string) *string {
 	if cursor == "" {
 		return nil
@@ -167,20 +171,21 @@ func nextCursorOrNil(cursor string) *string {
 	return &cursor
 }
 
-// getBuyer is GET /v1/skus/{sku}/buyers/{buyer}.
+// getBuyer handles GET /v1/skus/{sku}/buyers/{buyer}.
 func getBuyer(c *call) error {
 	return c.writeJSONOrFail(c.Router.Buyer(c.ctx, c.pathArgs[0], c.pathArgs[1], false))
 }
 
-// resetBuyer is DELETE /v1/skus/{sku}/buyers/{buyer}.
+// resetBuyer handles DELETE /v1/skus/{sku}/buyers/{buyer}.
 func resetBuyer(c *call, _ *struct{}) error {
 	_, err := c.Router.Buyer(c.ctx, c.pathArgs[0], c.pathArgs[1], true)
 	return c.writeNoContentOrFail(err)
 }
 
-// listReservations is GET /v1/skus/{sku}/reservations: what buyers hold, for those who help them.
+// listReservations handles GET /v1/skus/{sku}/reservations, which lists a SKU's open reservations for customer
+// support.
 func listReservations(c *call) error {
-	age, _ := strconv.Atoi(c.query.Get("older_than")) // 0 when it was not given
+	age, _ := strconv.Atoi(c.query.Get("older_than")) // It is 0 without the parameter.
 	found, cursor, err := c.Router.OpenReservations(c.ctx, router.OpenQuery{
 		SKU: c.pathArgs[0], BuyerID: c.query.Get("buyer"), Key: c.query.Get("key"), Age: time.Duration(age) * time.Second,
 		Cursor: c.query.Get("cursor"), Limit: c.pageSize(),
@@ -188,11 +193,20 @@ func listReservations(c *call) error {
 	return c.writeReservationPage(found, cursor, err)
 }
 
-// findReservations is GET /v1/reservations: what somebody holds and has bought, or what was sold ahead.
+// findReservations handles GET /v1/reservations. It searches open and confirmed reservations by buyer, key or
+// reference, or lists pre-orders.
 func findReservations(c *call) error {
 	query := router.OpenQuery{
-		BuyerID: c.query.Get("buyer"), Key: c.query.Get("key"), Reference: c.query.Get("reference"), Sold: true, Cursor: c.query.Get("cursor"), Limit: c.pageSize(),
-		SKU: c.query.Get("sku"), Preorders: preorderFiltersByName[c.query.Get("preorders")], Ended: c.boolParam("ended"), Spelling: matchModesByName[c.query.Get("spelling")],
+		BuyerID:   c.query.Get("buyer"),
+		Key:       c.query.Get("key"),
+		Reference: c.query.Get("reference"),
+		Sold:      true,
+		Cursor:    c.query.Get("cursor"),
+		Limit:     c.pageSize(),
+		SKU:       c.query.Get("sku"),
+		Preorders: preorderFiltersByName[c.query.Get("preorders")],
+		Ended:     c.boolParam("ended"),
+		Spelling:  matchModesByName[c.query.Get("spelling")],
 	}
 	if query.BuyerID+query.Key+query.Reference == "" && query.Preorders == 0 {
 		c.addParamError("buyer", "is missing: at least one of buyer, key, reference, and preorders is required")
@@ -206,7 +220,7 @@ var matchModesByName = map[string]allocator.Spelling{"any": allocator.AnySpellin
 
 var preorderFiltersByName = map[string]allocator.Preorders{"waiting": allocator.PreordersWaiting, "ready": allocator.PreordersReady}
 
-// writeReservationPage answers with a page of those that the sender may see.
+// writeReservationPage responds with the reservations that the client's token covers, or returns err.
 func (c *call) writeReservationPage(found []allocator.Reservation, cursor string, err error) error {
 	page := api.ReservationPage{Data: []api.Reservation{}, NextCursor: nextCursorOrNil(cursor)}
 	for i := range found {
@@ -217,8 +231,8 @@ func (c *call) writeReservationPage(found []allocator.Reservation, cursor string
 	return c.writeJSONOrFail(page, err)
 }
 
-// releaseReservation is POST /v1/skus/{sku}/reservations/{id}/release. The reason is for those who ask later why a buyer's
-// units are gone: it is in the log.
+// releaseReservation handles POST /v1/skus/{sku}/reservations/{id}/release. The request's reason goes into the
+// audit log, to explain later why the buyer's reservation was canceled.
 func releaseReservation(c *call, body *api.ReleaseRequest) error {
 	c.record.auditDetail = body
 	sku, id := c.pathArgs[0], c.pathArgs[1]
@@ -232,7 +246,7 @@ func releaseReservation(c *call, body *api.ReleaseRequest) error {
 	return c.cancelAndRespond(&reservation)
 }
 
-// eraseBuyer is POST /v1/buyers/erase. The buyer is in the body, since paths are logged.
+// eraseBuyer handles POST /v1/buyers/erase. The buyer ID is in the body, because paths are logged.
 func eraseBuyer(c *call, body *api.EraseBuyerRequest) error {
 	erased, err := c.Router.EraseBuyer(c.ctx, body.BuyerID)
 	if err != nil {

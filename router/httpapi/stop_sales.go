@@ -3,33 +3,21 @@ package httpapi
 import (
 	"context"
 	"errors"
-	"net/http"
-	"time"
 
 	"stockade/allocator"
 	"stockade/raftfsm/format"
 	"stockade/router"
-	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// salesSwitchHandler is POST /v1/cluster/stop-sales and /resume-sales.
+// salesSwitchHandler returns the handler of POST /v1/cluster/stop-sales or, if stop is false, of /resume-sales.
 func salesSwitchHandler(stop bool) func(*call, *struct{}) error {
 	return func(c *call, _ *struct{}) error {
 		if c.Router.Agreed().Format >= format.Facts {
 			return c.setClusterSales(stop)
 		}
-		if !stop {
-			return &problems.Error{Code: problems.ChangeRefused, Detail: "until you run stockade cluster upgrade, stopping sales pauses each SKU in a bulk change. To resume sales, undo that change in the console's audit log or with stockade sku undo"}
-		}
-		result, err := c.runBulkChange(&api.BulkRequest{All: true, Paused: &stop})
-		if err != nil {
-			return err
-		}
-		result.Done = true
-		_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTimeout))
-		return c.writeJSONOrFail(api.Sales{BySKU: result}, nil)
+		return c.setSalesLegacy(stop)
 	}
 }
 
@@ -46,6 +34,7 @@ func (c *call) setClusterSales(stop bool) error {
 	return c.writeJSONOrFail(sales, err)
 }
 
+// salesState is the state that the audit log compares when sales are stopped or resumed.
 type salesState struct {
 	Stopped bool `json:"stopped"`
 }

@@ -1,5 +1,5 @@
-// Package openapitest holds HTTP answers against an OpenAPI document. It is for
-// tests: those of the handlers, and those of whoever serves them.
+// Package openapitest checks HTTP responses against an OpenAPI document. The tests of the API's handlers and of the
+// server use it.
 package openapitest
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// resourceURL is the name under which the compiler of schemas knows the document.
+// resourceURL is the URL under which the document is registered with the schema compiler.
 const resourceURL = "mem:///openapi.json"
 
 // Document is a parsed OpenAPI document with its schemas ready for use. It is not
@@ -23,8 +23,8 @@ type Document struct {
 	schemas *jsonschema.Compiler
 }
 
-// Parse reads a document. Its objects are closed: a field that an answer has and
-// the document lacks is a fault here, though clients must bear it.
+// Parse reads an OpenAPI document. It makes the object schemas strict, so that a response field that the document
+// does not list fails the check. Real clients must tolerate such fields.
 func Parse(text []byte) (*Document, error) {
 	v, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
 	if err != nil {
@@ -44,7 +44,8 @@ func Parse(text []byte) (*Document, error) {
 	return &Document{Root: root, schemas: c}, nil
 }
 
-// forbidUnlistedProperties forbids fields that are not listed.
+// forbidUnlistedProperties sets additionalProperties to false in every object schema that lists properties and does
+// not specify it.
 func forbidUnlistedProperties(v any) {
 	switch v := v.(type) {
 	case map[string]any:
@@ -62,8 +63,8 @@ func forbidUnlistedProperties(v any) {
 	}
 }
 
-// At follows a JSON Pointer, and references on its way; it gives the pointer of
-// what it found.
+// Resolve returns the value at a JSON Pointer, or nil if there is none. If the value is a $ref, Resolve follows it.
+// The second result is the pointer of the value that it returns.
 func (d *Document) At(pointer string) (any, string) {
 	v := any(d.Root)
 	for _, token := range strings.Split(pointer, "/")[1:] {
@@ -80,26 +81,25 @@ func (d *Document) At(pointer string) (any, string) {
 	return v, pointer
 }
 
-// Escape writes a name as a token of a JSON Pointer.
+// EscapePointerToken escapes a name for use as one token of a JSON Pointer.
 func Escape(name string) string {
 	return strings.NewReplacer("~", "~0", "/", "~1").Replace(name)
 }
 
-// NotFound is the response to a path that the document does not have: it is
-// described once for all.
+// NotFoundPointer is the JSON Pointer of the shared response for all paths that the document does not list.
 const NotFound = "/components/responses/NotFound"
 
-// Answer is an HTTP answer to be checked.
+// Response is an HTTP response to be checked.
 type Answer struct {
-	Method string // of the request
-	Path   string // as the document has it; empty: it has none
+	Method string // The method of the request.
+	Path   string // The path template in the document, or "" if the path is not listed.
 	Status int
 	Header http.Header
 	Body   []byte
 }
 
-// Check holds an answer against the document: its status is listed, its headers
-// are there, its media type is listed and its body fits the schema.
+// Check returns an error unless the document lists the response's status and media type, the response has all
+// required headers, and its body matches the schema.
 func (d *Document) Check(a Answer) error {
 	if a.Path == "" {
 		return d.CheckBody(NotFound, a)
@@ -119,7 +119,7 @@ func (d *Document) Check(a Answer) error {
 	return err
 }
 
-// checkHeaders wants the headers that the document requires.
+// checkHeaders returns an error for each required header that the response lacks.
 func (d *Document) checkHeaders(response map[string]any, a Answer) error {
 	var errs []error
 	headers, _ := response["headers"].(map[string]any)
@@ -132,8 +132,8 @@ func (d *Document) checkHeaders(response map[string]any, a Answer) error {
 	return errors.Join(errs...)
 }
 
-// CheckBody holds a body against the schema of its media type, in the response at
-// a pointer.
+// CheckBody validates a response's body against the schema of its media type. pointer identifies the response
+// object in the document.
 func (d *Document) CheckBody(pointer string, a Answer) error {
 	if content, _ := d.At(pointer + "/content"); content == nil {
 		if len(a.Body) != 0 {
@@ -161,8 +161,8 @@ func (d *Document) CheckBody(pointer string, a Answer) error {
 	return nil
 }
 
-// matchMediaType finds the listed media type or range that a media type falls under,
-// the most specific first; empty: none.
+// matchMediaType returns the most specific media type or range that is listed at pointer and covers media. It
+// returns "" if there is none.
 func (d *Document) matchMediaType(pointer, media string) string {
 	bare, _, _ := strings.Cut(media, ";")
 	class, _, _ := strings.Cut(bare, "/")
@@ -174,7 +174,7 @@ func (d *Document) matchMediaType(pointer, media string) string {
 	return ""
 }
 
-// CheckSchema holds a JSON text against the schema at a pointer.
+// CheckSchema validates a JSON text against the schema at a pointer.
 func (d *Document) CheckSchema(pointer string, body []byte) error {
 	schema, err := d.schemas.Compile(resourceURL + "#" + pointer)
 	if err != nil {

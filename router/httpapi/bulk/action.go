@@ -15,7 +15,7 @@ import (
 //	delta        its command has an idempotency key            sealing that key
 //	sold_before  repeating its command has no effect           nothing, as it cannot be undone
 type action interface {
-	// plan moves a pending step to planned or same. It does not modify the SKU.
+	// plan moves a pending step to planned or unchanged. It does not modify the SKU.
 	plan(ctx context.Context, t *task) error
 	// apply moves a planned step to changed, or back to pending if the plan is outdated. If it returns a rejection,
 	// no other attempt can apply the plan either.

@@ -6,7 +6,7 @@
 //
 //	pending ──plan──▶ planned ──apply──▶ changed ──revert──▶ reverted
 //	   ▲  │              │  └──────────▶ rejected
-//	   │  └▶ same        │
+//	   │  └▶ unchanged   │
 //	   └─────cancel──────┘
 //
 // A plan holds the SKU's previous values, and allows one command that can take effect at most once. Concurrent

@@ -33,8 +33,8 @@ func (a deltaAction) plan(_ context.Context, t *task) error {
 	return nil
 }
 
-// idempotencyKey returns the idempotency key of a plan. The first key is the one that legacy.go uses, so that a change that was
-// interrupted before an upgrade is not applied twice.
+// idempotencyKey returns the idempotency key of a plan. The first key is the one that legacy.go uses, so that a
+// change that was interrupted before an upgrade is not applied twice.
 func (a deltaAction) idempotencyKey(s *step) string {
 	if s.Version == 1 {
 		return "change " + a.jobID
@@ -42,8 +42,9 @@ func (a deltaAction) idempotencyKey(s *step) string {
 	return "change " + a.jobID + " " + strconv.FormatUint(s.Version, 10)
 }
 
-// apply also seals the key. That yields the time of the movement, and it makes a rejection final: the ledger does not
-// store a rejected movement, so a concurrent attempt could otherwise still succeed.
+// apply sends the stock movement and then seals its idempotency key, after which no command with that key can take
+// effect. Sealing yields the time of the movement. It also makes a rejection final: the ledger does not store a
+// rejected movement, so a concurrent attempt could otherwise still succeed.
 func (a deltaAction) apply(ctx context.Context, t *task) error {
 	if a.router.Now().Sub(t.step.At.Time()) > maxPlanAge {
 		return a.cancel(ctx, t)

@@ -57,8 +57,8 @@ func (a editAction) cancel(ctx context.Context, t *task) error {
 	})
 }
 
-// resolvePlan ends a plan. If the SKU still has the planned version, settle sends a command and moves the step to the given
-// state. Otherwise, it finds out whether the plan was applied.
+// resolvePlan ends a plan. If the SKU still has the planned version, resolvePlan calls send and moves the step to
+// the state next. Otherwise, it finds out whether the plan was applied.
 func (a editAction) resolvePlan(ctx context.Context, t *task, next state,
 	send func(context.Context, *allocator.BucketReport) (router.Changed, error),
 ) error {
@@ -120,8 +120,8 @@ func (a editAction) revert(ctx context.Context, t *task) error {
 	})
 }
 
-// retryWithSKU reads a SKU and calls do. It starts over if a command fails because the SKU has been edited since the read.
-// Another attempt may have sealed the command's key for the same reason.
+// retryWithSKU reads a SKU and calls do. It starts over if a command fails because the SKU has been edited since
+// the read. Another attempt may have sealed the command's key for the same reason.
 func (a editAction) retryWithSKU(ctx context.Context, t *task, do func(*allocator.BucketReport) error) error {
 	for range maxConflicts {
 		sku, err := a.readSKU(ctx, t)
@@ -135,8 +135,8 @@ func (a editAction) retryWithSKU(ctx context.Context, t *task, do func(*allocato
 	return errContended
 }
 
-// readSKU returns a task's SKU. The first call after planning reuses the read of the plan, if that is the stored plan. The
-// read may be outdated, but it leads only to a command that requires the planned version.
+// readSKU returns a task's SKU. The first call after planning reuses the read of the plan, if that is the stored
+// plan. The read may be outdated, but it leads only to a command that requires the planned version.
 func (a editAction) readSKU(ctx context.Context, t *task) (allocator.BucketReport, error) {
 	sku := t.plannedFrom
 	t.plannedFrom = nil

@@ -21,10 +21,10 @@ type job struct {
 	router     *router.Router
 	id         string
 	entryCount int  // The number of entries that this copy includes.
-	evicted    bool // Shard 0 no longer stores the entries.
+	evicted    bool // Shard 0 no longer stores the job's entries.
 
 	uploads       map[string][]string // The selections that attempts have stored before the start, by attempt.
-	header        *header             // It is nil until the job has started.
+	header        *header             // header is nil until the job has started.
 	skus          []string            // The selection, sorted.
 	steps         []step              // The step of each SKU in skus.
 	undoStartedAt api.Time            // The time of the first undo, or zero.
@@ -37,10 +37,10 @@ type job struct {
 type entry struct {
 	Attempt string   `json:"attempt,omitempty"` // A random name for the attempt that stores SKUs or Header.
 	SKUs    []string `json:"skus,omitempty"`    // The next part of that attempt's selection.
-	Header  *header  `json:"header,omitempty"`  // It starts the job with that attempt's selection.
+	Header  *header  `json:"header,omitempty"`  // Header starts the job with that attempt's selection.
 
-	Steps []step `json:"steps,omitempty"` // They replace the stored steps with the same index.
-	Undo  bool   `json:"undo,omitzero"`   // It starts the undo. No plan is stored afterward.
+	Steps []step `json:"steps,omitempty"` // Steps replace the stored steps with the same index.
+	Undo  bool   `json:"undo,omitzero"`   // Undo starts the undo. No plan is stored afterward.
 }
 
 // header describes the request that started a job.
@@ -69,7 +69,7 @@ type step struct {
 	// Version identifies the plan. For a pause or a policy change, it is the public version of the SKU that the plan
 	// applies to. For a stock change, it counts the plans.
 	Version uint64           `json:"version,omitzero"`
-	Born    allocator.Millis `json:"born,omitzero"`   // It distinguishes SKUs of the same name.
+	Born    allocator.Millis `json:"born,omitzero"`   // Incarnation distinguishes a re-created SKU from a deleted one.
 	Before  api.MergePatch   `json:"before,omitzero"` // The previous values of the policy fields that change.
 	After   api.MergePatch   `json:"after,omitzero"`  // The new values of those fields.
 	At      api.Time         `json:"at,omitzero"`     // When the plan was stored, or when a stock change was applied.
@@ -137,8 +137,8 @@ func (j *job) applyEntry(e *entry, at api.Time) {
 	}
 }
 
-// appendEntries stores the entries that next returns, until next returns nil. next must derive each entry from the current
-// state of the job, because another attempt may have stored entries in the meantime.
+// appendEntries stores the entries that next returns, until next returns nil. next must derive each entry from the
+// current state of the job, because another attempt may have stored entries in the meantime.
 func (j *job) appendEntries(ctx context.Context, next func() *entry) error {
 	for e := next(); e != nil && j.writeErr == nil; e = next() {
 		j.writeErr = j.tryAppend(ctx, e)

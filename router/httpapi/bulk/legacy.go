@@ -20,7 +20,8 @@ import (
 // changes that were started before the upgrade. The undo data is written to the audit log after each round, so a crash
 // can lose it. A retry selects the SKUs again.
 
-// maxChunkBytes limits the SKU names of one piece, so that the piece fits into a note of the audit log.
+// maxChunkBytes limits the total length of the SKU names in one undoChunk, so that the chunk fits into an entry of
+// the audit log.
 const maxChunkBytes = 24 << 10
 
 // undoChunk is an action together with some of the SKUs that it has changed. Released versions read this encoding.
@@ -46,14 +47,14 @@ type legacyChange struct {
 	router           *router.Router
 	audit            *history.Recorder
 	id               string
-	chunks           []undoChunk // The newest piece is first.
-	unreachableNodes []string    // The nodes that did not respond when the pieces were read.
+	chunks           []undoChunk // The newest chunk is first.
+	unreachableNodes []string    // The nodes that did not respond when the chunks were read.
 }
 
 // legacyOutcome is the outcome for one SKU. It keeps what is known when a command is retried.
 type legacyOutcome struct {
 	changed       bool
-	needsUndoData bool // The SKU belongs in a piece.
+	needsUndoData bool // The SKU belongs in an undoChunk.
 	data          undoData
 	effect        api.Effect
 	err           error
@@ -70,7 +71,7 @@ func loadLegacy(ctx context.Context, r *router.Router, audit *history.Recorder, 
 	return c, nil
 }
 
-// chunksBySKU returns the deciding piece for each SKU: one that marks it as undone, or else the oldest one.
+// chunksBySKU returns the deciding chunk for each SKU: one that marks the SKU as undone, or else the oldest one.
 func (c *legacyChange) chunksBySKU() map[string]*undoChunk {
 	chunks := make(map[string]*undoChunk)
 	for i := range c.chunks {
@@ -105,7 +106,7 @@ func (c *legacyChange) Select(_ context.Context, req *api.BulkRequest, match fun
 	return applyExclusions(req, skus)
 }
 
-// Finished implements Change. The pieces do not show whether a change is complete.
+// Finished implements Change. It returns false, because the chunks do not show whether a change is complete.
 func (*legacyChange) Finished() bool { return false }
 
 // Apply implements Change.
@@ -233,7 +234,7 @@ func runLegacyRound(ctx context.Context, skus []string, progress *Progress,
 	return outcomes
 }
 
-// storeUndoChunks writes the changed SKUs to the audit log. SKUs with the same undo data share a piece.
+// storeUndoChunks writes the changed SKUs to the audit log. SKUs with the same undo data share a chunk.
 func (c *legacyChange) storeUndoChunks(template undoChunk, skus []string, outcomes []legacyOutcome) {
 	template.At = api.TimeOf(c.router.Now())
 	groups := make(map[undoData][]string)
@@ -241,7 +242,7 @@ func (c *legacyChange) storeUndoChunks(template undoChunk, skus []string, outcom
 	flush := func(data undoData) {
 		template.undoData = data
 		template.SKUs = groups[data]
-		note, _ := json.Marshal(&template) // Every piece can be marshaled.
+		note, _ := json.Marshal(&template) // Every chunk can be marshaled.
 		c.audit.KeepUndo(c.id, note)
 		delete(groups, data)
 		delete(sizes, data)
@@ -266,7 +267,8 @@ func (c *legacyChange) setPaused(ctx context.Context, sku string, paused bool, o
 	if err != nil || current.Policy.Paused == paused && !o.changed {
 		return err
 	}
-	o.changed, o.needsUndoData = true, true
+	o.changed = true
+	o.needsUndoData = true
 	result, err := c.router.SetPaused(ctx, sku, paused)
 	o.effect = result.Effect
 	o.data.Version = result.Version
@@ -275,7 +277,8 @@ func (c *legacyChange) setPaused(ctx context.Context, sku string, paused bool, o
 
 var errNoChange = errors.New("nothing would change")
 
-// patchPolicy applies rules to a SKU's policy. If expected is not empty, the SKU must still have the values of that patch.
+// patchPolicy applies rules to a SKU's policy. If expected is not empty, the SKU must still have the values of that
+// patch.
 func (c *legacyChange) patchPolicy(ctx context.Context, sku string, rules, expected api.MergePatch, o *legacyOutcome) error {
 	result, err := c.router.PatchSKU(ctx, sku, 0, func(policy *api.PatchSKURequest) error {
 		before := *policy
@@ -290,7 +293,8 @@ func (c *legacyChange) patchPolicy(ctx context.Context, sku string, rules, expec
 		if expected != "" && (ApplyRules(expected, &wanted) != nil || router.Difference(&before, &wanted) != "") {
 			return fieldsModifiedError(sku)
 		}
-		o.changed, o.needsUndoData = true, true
+		o.changed = true
+		o.needsUndoData = true
 		o.data.Before = previous
 		return nil
 	})

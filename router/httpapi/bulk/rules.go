@@ -100,7 +100,7 @@ func patchedPolicy(sku *allocator.BucketReport, patch api.MergePatch) (api.Patch
 // ApplyRules applies the rules of a bulk request to a policy. The error is a *router.Invalid.
 func ApplyRules(rules api.MergePatch, policy *api.PatchSKURequest) error {
 	var fields map[string]json.RawMessage
-	_ = json.Unmarshal([]byte(rules), &fields) // The document reports any syntax error.
+	_ = json.Unmarshal([]byte(rules), &fields) // d.Read reports any syntax error.
 	d := input.Document{Patch: true}
 	for _, name := range []string{"components", "metadata"} {
 		if fields[name] != nil {

@@ -212,8 +212,8 @@ func (j *job) Undoable() (Action, []string, error) {
 	return j.header.Action, j.skus, nil
 }
 
-// Undo implements Change. It first stops the job and cancels its open plans, which settles the set of changed SKUs.
-// The result covers those SKUs, and every SKU whose plan could not be canceled.
+// Undo implements Change. It first stops the job and cancels its open plans, which makes the set of changed SKUs
+// final. The result covers those SKUs, and every SKU whose plan could not be canceled.
 func (j *job) Undo(ctx context.Context, progress *Progress) error {
 	err := j.appendEntries(ctx, func() *entry {
 		if j.undoStartedAt != 0 {
@@ -294,8 +294,9 @@ func (j *job) advance(ctx context.Context, round []*task, from state, next trans
 	_ = j.appendEntries(ctx, func() *entry { return j.entryWithNewSteps(due, before) }) // The job keeps the error for the result.
 }
 
-// entryWithNewSteps returns an entry with the steps that the tasks have produced, or nil if none is left to store. It skips a
-// step if the stored step is no longer the one that the task started from, because the first outcome is binding.
+// entryWithNewSteps returns an entry with the steps that the tasks have produced, or nil if none is left to store.
+// It skips a step if the stored step differs from the one that the task started from, because the first outcome is
+// binding.
 func (j *job) entryWithNewSteps(tasks []*task, before []step) *entry {
 	var e entry
 	hasDetail := make(map[string]bool)

@@ -14,13 +14,17 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// maxParallelSKUs is how many SKUs are changed at the same time: enough to share log entries, few enough to leave room for sales.
+// maxParallelSKUs is the number of SKUs that are changed concurrently. It is large enough to share log entries, and
+// small enough to leave room for sales.
 const maxParallelSKUs = 1000
 
-// Do does what the steps say. Counts come first: one that is refused must leave its row's policy as it is. Components come before what
-// consists of them.
+// Apply executes the steps that Prepare has planned, and retries them after transient errors. Results reports the
+// outcome.
+//
+// Inventory counts run first, because a rejected count must leave its row's policy unchanged. Bundles run last,
+// because their components must exist.
 func (im *Import) Do(ctx context.Context) {
-	key := rand.Text() // so a step that is tried again is done once
+	key := rand.Text() // With this idempotency key, a retried step takes effect only once.
 	_ = router.Insist(ctx, func() error {
 		for i := range im.steps {
 			if s := &im.steps[i]; router.Passing(s.err) {
@@ -30,7 +34,9 @@ func (im *Import) Do(ctx context.Context) {
 		im.recordCounts(ctx, key)
 		for _, bundles := range []bool{false, true} {
 			_ = router.InParallel(maxParallelSKUs, len(im.steps), func(i int) error {
-				if s := &im.steps[i]; s.err == nil && (s.put != nil && len(s.put.Components) > 0) == bundles {
+				s := &im.steps[i]
+				isBundle := s.put != nil && len(s.put.Components) > 0
+				if s.err == nil && isBundle == bundles {
 					s.err = im.applyPutAndRestock(ctx, s, im.File.Rows[i].SKU, key)
 				}
 				return nil
@@ -44,7 +50,8 @@ func (im *Import) Do(ctx context.Context) {
 	})
 }
 
-// postponePuts leaves the bundles for the next try: their components may be missing.
+// postponePuts marks all remaining PUTs as failed with a transient error, which defers them to the next attempt.
+// They may create bundles whose components are still missing.
 func (im *Import) postponePuts(cause error) {
 	for i := range im.steps {
 		if s := &im.steps[i]; s.err == nil && s.put != nil {
@@ -53,7 +60,7 @@ func (im *Import) postponePuts(cause error) {
 	}
 }
 
-// recordCounts brings the counts in.
+// recordCounts sends the pending inventory counts in batches, and records each outcome in its step.
 func (im *Import) recordCounts(ctx context.Context, key string) {
 	var pending []*step
 	for i := range im.steps {
@@ -64,17 +71,20 @@ func (im *Import) recordCounts(ctx context.Context, key string) {
 	for batch := range slices.Chunk(pending, input.MaxItems) {
 		counts := make([]router.CountItem, len(batch))
 		for i, s := range batch {
-			counts[i].CountItem, counts[i].IdempotencyKey = *s.count, key
+			counts[i].CountItem = *s.count
+			counts[i].IdempotencyKey = key
 		}
 		outcomes, err := im.Router.Counts(ctx, counts)
 		for i, s := range batch {
-			if s.err = err; err == nil {
+			s.err = err
+			if err == nil {
 				s.err = outcomes[i].Err
 			}
 			if s.err != nil {
 				continue
 			}
-			s.count, s.After = nil, outcomes[i].OnHand
+			s.count = nil
+			s.After = outcomes[i].OnHand
 			shortfallRaisedVersion := outcomes[i].Short > 0 && im.Router.Agreed().Format < format.Rules
 			if s.put != nil && shortfallRaisedVersion {
 				s.put.IfMatch = outcomes[i].Version
@@ -83,7 +93,7 @@ func (im *Import) recordCounts(ctx context.Context, key string) {
 	}
 }
 
-// applyPutAndRestock does the rest of a step.
+// applyPutAndRestock sends a step's PUT and then its restock, if it has them.
 func (im *Import) applyPutAndRestock(ctx context.Context, s *step, sku, key string) error {
 	if s.put != nil {
 		s.put.Key = key
@@ -97,14 +107,17 @@ func (im *Import) applyPutAndRestock(ctx context.Context, s *step, sku, key stri
 		if err != nil {
 			return err
 		}
-		if s.restock = nil; result.Replayed && s.Rules == "" && s.Outcome == api.ImportChanged {
-			s.Outcome, s.After = api.ImportSame, s.Before
+		s.restock = nil
+		if result.Replayed && s.Rules == "" && s.Outcome == api.ImportChanged {
+			s.Outcome = api.ImportSame
+			s.After = s.Before
 		}
 	}
 	return nil
 }
 
-// Results tells what becomes of each row, or has.
+// Results returns the result of each row. After Prepare, these are the planned results. After Apply, they are the
+// actual ones.
 func (im *Import) Results() []api.ImportResult {
 	all := make([]api.ImportResult, len(im.steps))
 	for i := range all {
@@ -113,15 +126,20 @@ func (im *Import) Results() []api.ImportResult {
 	return all
 }
 
-// Unfit gives the result of a row that is not taken, whatever there is of its SKU; false: it is no such row.
+// InvalidRowResult reports whether a row is skipped or invalid regardless of the state of its SKU. If so, it also
+// returns the row's result.
 func (im *Import) Unfit(row int) (api.ImportResult, bool) {
 	s := step{err: im.validateRow(im.File.Rows[row])}
 	return im.rowResult(row, &s), s.err != nil
 }
 
+// rowResult builds the result of row i from its step.
 func (im *Import) rowResult(i int, s *step) api.ImportResult {
 	row, r := im.File.Rows[i], s.ImportResult
-	if r.Line, r.SKU, r.Status = row.Lines[0], row.SKU, http.StatusOK; r.Outcome == api.ImportCreated {
+	r.Line = row.Lines[0]
+	r.SKU = row.SKU
+	r.Status = http.StatusOK
+	if r.Outcome == api.ImportCreated {
 		r.Status = http.StatusCreated
 	}
 	if s.err == nil {
@@ -131,10 +149,13 @@ func (im *Import) rowResult(i int, s *step) api.ImportResult {
 	if p.Code == problems.UnknownOutcome {
 		p.Detail = "The request timed out, so this row may or may not have been applied. You can safely import the file again, because no row is applied twice."
 	}
-	if p.Code != allocator.CodeSKUExists.String() { // else it says what differs
+	if p.Code != allocator.CodeSKUExists.String() { // For an existing SKU, the result keeps the differences from the row.
 		r = api.ImportResult{Line: r.Line, SKU: r.SKU}
 	}
-	if r.Outcome, r.Status, r.Problem = api.ImportRefused, p.Status, p; row.Skipped != "" {
+	r.Outcome = api.ImportRefused
+	r.Status = p.Status
+	r.Problem = p
+	if row.Skipped != "" {
 		r.Outcome = api.ImportSkipped
 	}
 	return r

@@ -1,5 +1,6 @@
-// Package imports does what a stock file says: each row becomes a step, the steps are a plan that can be looked at, and then they
-// are done. It also writes the files that an import reads.
+// Package imports applies a stock file to the SKUs of a cluster. Prepare turns each row into a step, the caller can
+// preview the resulting plan, and Apply executes it. The package also writes the exports and the template that an
+// import can read.
 package imports
 
 import (
@@ -21,34 +22,41 @@ import (
 	"stockade/router/stockfile"
 )
 
-// Parameters say what shall be done with the rows of a file.
+// Parameters lists the query parameters that control what an import does with the rows of a file.
 var Parameters = []string{"dry_run", "existing", "booked", "counted_at", "delivery", "paused", "opens_at"}
 
-// Import is what shall be done with a file. Without a Router it can only tell what is wrong with rows, and sum results up.
+// Import is one import of a stock file, with its options and its plan. Without a Router, as in the CLI, it can only
+// validate rows and summarize results.
 type Import struct {
 	Router *router.Router
 	File   *stockfile.File
-	Plain  bool // see input.Document
+	Plain  bool // See input.Decoder.
 
-	Policy, Count bool     // of SKUs that exist: what is changed
-	BookedNow     bool     // nothing came in or left since the count
-	CountedAt     api.Time // of the rows without a time of their own; 0: they need booked
-	Delivery      string   // its reference, if the units have come in
-	Paused        bool     // new SKUs are
-	OpensAt       api.Time // of new SKUs without a time of their own
+	Policy    bool     // The import updates the policies of existing SKUs.
+	Count     bool     // The import records the quantities of existing SKUs as inventory counts.
+	BookedNow bool     // The user has stated that no stock has moved since the count.
+	CountedAt api.Time // The count time for rows without their own. If it is 0, they need the book inventory.
+	Delivery  string   // If RestockReference is not empty, the import is a restock with this reference.
+	Paused    bool     // New SKUs are created paused.
+	OpensAt   api.Time // The sale start for new SKUs whose rows have none.
 
-	assumedBooked []int64 // what BookedNow stands for, of each row with a count
-	steps         []step  // by row
+	// The book inventory that BookedNow supplied for each count. It is part of the plan hash.
+	assumedBooked []int64
+	steps         []step // One step for each row.
 }
 
-// New makes an import of its parameters, each of which is valid, and says which of them don't go together.
+// New creates an Import from query parameters that are individually valid. It also returns an error for each
+// combination of parameters that is not allowed.
 func New(parameter func(name string) string) (im *Import, conflicts []api.FieldError) {
 	existing := parameter("existing")
 	im = &Import{
-		Policy: strings.Contains(existing, "policy"), Count: strings.Contains(existing, "count"), BookedNow: parameter("booked") != "",
-		Delivery: cmp.Or(strings.TrimSpace(parameter("delivery")), parameter("delivery")), Paused: parameter("paused") == "1" || parameter("paused") == "true",
+		Policy:    strings.Contains(existing, "policy"),
+		Count:     strings.Contains(existing, "count"),
+		BookedNow: parameter("booked") != "",
+		Delivery:  cmp.Or(strings.TrimSpace(parameter("delivery")), parameter("delivery")),
+		Paused:    parameter("paused") == "1" || parameter("paused") == "true",
 	}
-	_ = im.CountedAt.UnmarshalText([]byte(parameter("counted_at"))) // or there is none
+	_ = im.CountedAt.UnmarshalText([]byte(parameter("counted_at"))) // This fails only if the parameter is missing.
 	im.CountedAt = input.MovementTime(im.CountedAt, parameter("counted_at"))
 	_ = im.OpensAt.UnmarshalText([]byte(parameter("opens_at")))
 	if im.Count && im.Delivery != "" {
@@ -57,9 +65,10 @@ func New(parameter func(name string) string) (im *Import, conflicts []api.FieldE
 	return im, conflicts
 }
 
-// Read reads the file as the parameters choose. See stockfile.Read.
+// Read parses the stock file into im.File, with the format options that the parameters specify. See stockfile.Read.
 func (im *Import) Read(file io.Reader, parameter func(name string) string, o stockfile.Options) (err error) {
-	o.Chosen, o.Delivery = make(map[string]string), im.Delivery != ""
+	o.Chosen = make(map[string]string)
+	o.Delivery = im.Delivery != ""
 	for _, name := range stockfile.Parameters {
 		o.Chosen[name] = parameter(name)
 	}
@@ -67,36 +76,41 @@ func (im *Import) Read(file io.Reader, parameter func(name string) string, o sto
 	return err
 }
 
-// step is what an import does for a row. What is done of it is nil.
+// step holds the commands and the result for one row. Each command is set to nil once it has been applied.
 type step struct {
 	api.ImportResult
-	count   *api.CountItem        // of a SKU that exists
-	put     *router.PutSKURequest // a new SKU, or another policy
+	count   *api.CountItem        // The inventory count of an existing SKU.
+	put     *router.PutSKURequest // The request that creates the SKU or changes its policy.
 	restock *api.RestockRequest
-	err     error // why the row is refused or skipped
+	err     error // The reason why the row is rejected or skipped.
 }
 
-// currentSKU is what there is of a SKU before an import.
+// currentSKU is the state of an existing SKU before the import.
 type currentSKU struct {
 	policy       api.PatchSKURequest
 	version      uint64
 	paused       bool
 	levels       api.Sums
-	hasShipments bool     // somebody has told of shipments
-	asOf         api.Time // log time
+	hasShipments bool     // A shipment of the SKU has been reported.
+	asOf         api.Time // The log time of the read.
 }
 
-// Prepare finds out what each row would do, and changes nothing.
+// Prepare reads the SKUs of the file and plans a step for each row. It changes nothing.
 func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 	var existing map[string]*currentSKU
-	err := router.Insist(ctx, func() (err error) { existing, err = im.readExistingSKUs(ctx); return err })
+	err := router.Insist(ctx, func() (err error) {
+		existing, err = im.readExistingSKUs(ctx)
+		return err
+	})
+	// An import that only creates SKUs can continue without the read, because the anchor shards reject existing SKUs.
 	if err != nil && (dryRun || im.updatesExisting()) {
-		return err // else the anchors tell which SKUs exist when they are to create them
+		return err
 	}
 	im.steps = make([]step, len(im.File.Rows))
 	for i := range im.steps {
 		row, s := im.File.Rows[i], &im.steps[i]
-		if s.err = im.validateRow(row); s.err != nil {
+		s.err = im.validateRow(row)
+		if s.err != nil {
 			continue
 		}
 		if current := existing[row.SKU]; current != nil {
@@ -111,16 +125,18 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 	return router.Insist(ctx, func() error { return cmp.Or(im.previewTimedCounts(ctx), im.checkRepeatedRestocks(ctx)) })
 }
 
-// updatesExisting reports whether SKUs that exist are changed.
+// updatesExisting reports whether the import may change existing SKUs.
 func (im *Import) updatesExisting() bool { return im.Policy || im.Count || im.Delivery != "" }
 
-// planRestock adds the units of a row to what its step does. A new SKU begins without them, so that the delivery is known for it too.
+// planRestock adds a restock of the row's quantity to its step. current is nil for a new SKU. A new SKU is created
+// without stock and then restocked, so that a repeated import recognizes the restock for it too.
 func (im *Import) planRestock(s *step, row *stockfile.Row, current *currentSKU) error {
 	switch {
 	case row.Units == nil:
 		return &router.Invalid{Errors: []api.FieldError{row.WithoutUnits()}}
 	case *row.Units < 0 || *row.Units > int64(allocator.MaxQuantity):
-		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but a restock quantity must be 0 to %d", *row.Units, allocator.MaxQuantity))})}
+		detail := fmt.Sprintf("is %d, but a restock quantity must be 0 to %d", *row.Units, allocator.MaxQuantity)
+		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", detail)})}
 	case *row.Units == 0:
 		return nil
 	case current == nil && s.put.SafetyStock > 0:
@@ -134,13 +150,17 @@ func (im *Import) planRestock(s *step, row *stockfile.Row, current *currentSKU) 
 	return nil
 }
 
-// checkRepeatedRestocks asks of which SKUs the delivery was told before.
+// checkRepeatedRestocks finds the SKUs that were already restocked under the import's reference. It drops such a
+// restock if the quantity is the same, and rejects the row otherwise. For the other rows, it sets the planned
+// result.
 func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
 	var lines []allocator.Line
 	var steps []*step
 	for i := range im.steps {
 		if s := &im.steps[i]; s.err == nil && s.restock != nil {
-			lines, steps = append(lines, allocator.Line{SKU: allocator.SKU(im.File.Rows[i].SKU), Quantity: allocator.Quantity(s.restock.Quantity)}), append(steps, s)
+			sku := allocator.SKU(im.File.Rows[i].SKU)
+			lines = append(lines, allocator.Line{SKU: sku, Quantity: allocator.Quantity(s.restock.Quantity)})
+			steps = append(steps, s)
 		}
 	}
 	if lines == nil {
@@ -155,37 +175,41 @@ func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
 			s.err = &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: fmt.Sprintf("SKU %s was already restocked under the reference %q with a quantity other than %d. "+
 				"Import the difference under a new reference, or adjust the stock", lines[i].SKU, im.Delivery, lines[i].Quantity)}
 		case s.Outcome != api.ImportCreated:
-			s.Outcome, s.After = api.ImportChanged, s.Before+s.restock.Quantity
+			s.Outcome = api.ImportChanged
+			s.After = s.Before + s.restock.Quantity
 		}
 	}
 	return err
 }
 
-// previewTimedCounts asks what will be on hand after counts that say when they were made: units may have come and gone since.
+// previewTimedCounts sets the planned on-hand level for counts that have a time. It must ask the shards, because
+// stock may have moved since that time.
 func (im *Import) previewTimedCounts(ctx context.Context) error {
 	var counts []*api.CountItem
 	var steps []*step
 	for i := range im.steps {
 		if s := &im.steps[i]; s.err == nil && s.count != nil && s.count.CountedAt != 0 {
-			counts, steps = append(counts, s.count), append(steps, s)
+			counts = append(counts, s.count)
+			steps = append(steps, s)
 		}
 	}
 	if counts == nil {
 		return nil
 	}
 	after, err := im.Router.AfterCounts(ctx, counts)
+	if err != nil {
+		return err
+	}
 	for i, s := range steps {
-		if err != nil {
-			break
-		}
-		if s.After = after[i]; s.After == s.Before && s.put == nil {
+		s.After = after[i]
+		if s.After == s.Before && s.put == nil {
 			s.Outcome = api.ImportSame
 		}
 	}
-	return err
+	return nil
 }
 
-// readExistingSKUs reads the SKUs of the file that exist.
+// readExistingSKUs returns the current state of the file's SKUs that exist, by name.
 func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU, error) {
 	var names []allocator.SKU
 	for i := range im.File.Rows {
@@ -197,22 +221,27 @@ func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU,
 	err := im.Router.Look(ctx, names, func(s *router.Stock) {
 		p := &s.Anchor.Policy
 		existing[string(s.Anchor.SKU)] = &currentSKU{
-			policy:  router.Wanted(s.Anchor),
-			version: p.PublicVersion(), paused: p.Paused, levels: s.Sums(),
-			hasShipments: s.Shipping(), asOf: api.TimeOf(s.AsOf),
+			policy:       router.Wanted(s.Anchor),
+			version:      p.PublicVersion(),
+			paused:       p.Paused,
+			levels:       s.Sums(),
+			hasShipments: s.Shipping(),
+			asOf:         api.TimeOf(s.AsOf),
 		}
 	})
 	return existing, err
 }
 
-// validateRow says why a row is not taken, whatever there is of its SKU.
+// validateRow returns an error if a row is skipped or invalid regardless of the state of its SKU.
 func (im *Import) validateRow(row *stockfile.Row) error {
 	switch {
 	case row.Skipped != "":
 		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/sku", "is "+strconv.Quote(row.SKU)+", which was skipped because the row is "+row.Skipped)})}
 	case len(row.Errors) > 0:
 		errs := row.Errors
-		if rest, ok := errors.AsType[*router.Invalid](im.decodeRow(row, row.Patch(), true, new(api.PatchSKURequest))); ok { // all at once, or the next import would be refused too
+		// Report the policy errors too, so that the user can fix everything before the next import.
+		policyErr := im.decodeRow(row, row.Patch(), true, new(api.PatchSKURequest))
+		if rest, ok := errors.AsType[*router.Invalid](policyErr); ok {
 			errs = append(errs, rest.Errors...)
 		}
 		return &router.Invalid{Errors: errs}
@@ -220,12 +249,12 @@ func (im *Import) validateRow(row *stockfile.Row) error {
 	return nil
 }
 
-// planCreate makes a step of a new SKU.
+// planCreate fills in the step that creates the SKU of a row.
 func (im *Import) planCreate(s *step, row *stockfile.Row) error {
 	if row.Units == nil {
 		return &router.Invalid{Errors: []api.FieldError{row.WithoutUnits()}}
 	}
-	if *row.Units < 0 { // as shops have it that sold more than there was
+	if *row.Units < 0 { // Shop platforms export negative stock after overselling.
 		return &router.Invalid{Errors: row.Named([]api.FieldError{api.FieldAt("/on_hand", fmt.Sprintf("is %d, but the stock of a new SKU must not be negative", *row.Units))})}
 	}
 	var want api.ImportSKU
@@ -238,15 +267,20 @@ func (im *Import) planCreate(s *step, row *stockfile.Row) error {
 		return &router.Invalid{Errors: row.Named(errs)}
 	}
 	s.put = &router.PutSKURequest{SKU: want.SKU, Paused: im.Paused, PutSKURequest: put}
-	want.Metadata = nil // it may be large, and the name is told by itself
-	s.ImportResult = api.ImportResult{Outcome: api.ImportCreated, After: want.OnHand, Paused: im.Paused, Rules: router.Difference(new(api.PatchSKURequest), &want.PatchSKURequest)}
+	want.Metadata = nil // The result omits the metadata, which may be large. The summary reports the name separately.
+	s.ImportResult = api.ImportResult{
+		Outcome: api.ImportCreated,
+		After:   want.OnHand,
+		Paused:  im.Paused,
+		Rules:   router.Difference(new(api.PatchSKURequest), &want.PatchSKURequest),
+	}
 	if want.SaleStartsAt > api.TimeOf(time.Now()) {
 		s.OpensAt = want.SaleStartsAt
 	}
 	return nil
 }
 
-// decodeRow reads the JSON that a row has become.
+// decodeRow decodes the JSON form of a row. Its errors name the columns of the file.
 func (im *Import) decodeRow(row *stockfile.Row, text []byte, patch bool, into any) error {
 	d := input.Document{Patch: patch, Plain: im.Plain}
 	d.Read(text, into)
@@ -256,12 +290,16 @@ func (im *Import) decodeRow(row *stockfile.Row, text []byte, patch bool, into an
 	return nil
 }
 
-// planUpdate makes a step of what the row says of a SKU that exists.
+// planUpdate fills in the step for a row whose SKU exists. If the import may not change existing SKUs, it returns
+// the rejection sku-exists, and the step shows how the SKU differs from the row.
 func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (err error) {
-	s.Outcome, s.Before, s.After = api.ImportSame, current.levels.OnHand, current.levels.OnHand
+	s.Outcome = api.ImportSame
+	s.Before = current.levels.OnHand
+	s.After = current.levels.OnHand
 	policy := current.policy
-	if !im.updatesExisting() { // the refusal tells whether it is as it would be created
-		policy.SaleStartsAt, s.Paused = cmp.Or(im.OpensAt, policy.SaleStartsAt), current.paused
+	if !im.updatesExisting() { // The CLI uses the result to recognize a SKU that an earlier attempt has created.
+		policy.SaleStartsAt = cmp.Or(im.OpensAt, policy.SaleStartsAt)
+		s.Paused = current.paused
 	}
 	if im.Policy || !im.updatesExisting() {
 		err = im.decodeRow(row, row.Patch(), true, &policy)
@@ -273,17 +311,20 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 	case err != nil:
 		return err
 	case s.Rules != "":
-		s.put = &router.PutSKURequest{SKU: row.SKU, IfMatch: current.version, PutSKURequest: api.PutSKURequest{PatchSKURequest: policy}}
+		s.put = &router.PutSKURequest{
+			SKU: row.SKU, IfMatch: current.version, PutSKURequest: api.PutSKURequest{PatchSKURequest: policy},
+		}
 		if errs := s.put.Validate(); len(errs) > 0 {
 			return &router.Invalid{Errors: row.Named(errs)}
 		}
 	}
 	if im.Count {
-		if s.count, err = im.planCount(row, current); err != nil {
+		s.count, err = im.planCount(row, current)
+		if err != nil {
 			return err
 		}
 	}
-	if s.count != nil && s.count.CountedAt == 0 { // else see foresee
+	if s.count != nil && s.count.CountedAt == 0 { // previewTimedCounts handles counts with a time.
 		s.After = s.count.Counted - s.count.Booked + current.levels.Booked
 	}
 	if s.put != nil || s.count != nil {
@@ -292,9 +333,10 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 	return nil
 }
 
-// planCount is the count that a row brings; nil: there is none, or it would change nothing.
+// planCount returns the inventory count for a row. It returns nil if the row has no count, or if the count would
+// change nothing.
 func (im *Import) planCount(row *stockfile.Row, current *currentSKU) (*api.CountItem, error) {
-	var errs []api.FieldError // all at once: what helps against one must not lead to the next
+	var errs []api.FieldError // Report all errors together, so that the user can fix them at once.
 	if row.Counted == nil {
 		uncounted := row.Uncounted()
 		if uncounted == nil {
@@ -316,7 +358,8 @@ func (im *Import) planCount(row *stockfile.Row, current *currentSKU) (*api.Count
 		im.assumedBooked = append(im.assumedBooked, count.Booked)
 	}
 	same := count.Counted >= 0 && count.Counted-count.Booked == current.levels.OnHand-current.levels.Booked
-	if same && (at == 0 || row.Time == 0 && row.Exported && row.Booked != nil) { // else it is a count, whatever it says
+	// A count with a time is recorded even if its numbers match, unless it is an unedited row of an export.
+	if same && (at == 0 || row.Time == 0 && row.Exported && row.Booked != nil) {
 		return nil, nil
 	}
 	if at == 0 && im.usesExportTime(row, current) {
@@ -326,7 +369,8 @@ func (im *Import) planCount(row *stockfile.Row, current *currentSKU) (*api.Count
 		at = current.asOf
 	}
 	if at != 0 {
-		count.Booked, count.CountedAt = 0, at
+		count.Booked = 0
+		count.CountedAt = at
 	}
 	return &count, im.validateCount(row, current, &count)
 }
@@ -342,7 +386,8 @@ func (im *Import) usesExportTime(row *stockfile.Row, current *currentSKU) bool {
 	return exported && current.asOf-row.ExportedAt <= maxExportAge && im.Router.Agreed().Format >= format.Rules
 }
 
-// validateCount says why a count can't be brought in.
+// validateCount returns an error if a count is negative or too old, or if the SKU has sales but no reported
+// shipments.
 func (im *Import) validateCount(row *stockfile.Row, current *currentSKU, count *api.CountItem) error {
 	switch {
 	case count.Counted < 0:

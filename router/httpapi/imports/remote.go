@@ -14,7 +14,7 @@ import (
 // The CLI reads a stock file itself, and sends the rows to a node as JSON. The node's results therefore refer to the
 // lines and fields of that request. The functions in this file translate them back to the file.
 
-// Adopt returns a node's result for a row with the line numbers and column headings of the file.
+// MapRemoteResult returns a node's result for a row with the line numbers and column headings of the file.
 //
 // If IsAmbiguous reports true for the result, isNewSKU must say whether the row's SKU was missing on the node.
 // Otherwise, pass false.

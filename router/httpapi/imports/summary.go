@@ -17,14 +17,16 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// Plan stands for what an import does to each SKU, and behind a dash for what was booked, if the file does not tell. The results must be
-// those from before it is done.
+// PlanHash returns a hash of what the import will do to each SKU. If BookedNow has supplied the book inventory of
+// any count, a dash and a hash of those values follow. The results must be from before Apply.
 func (im *Import) Plan(results []api.ImportResult) string {
 	digest := sha256.New()
 	fmt.Fprintf(digest, "%q %t %d\n", im.Delivery, im.Paused, im.OpensAt)
 	for i := range results {
 		r, row := &results[i], im.File.Rows[i]
-		fmt.Fprintf(digest, "%q %s %d %s %s %s %s %d\n", row.SKU, r.Outcome, r.Status, formatOptional(row.Units), formatOptional(row.Counted), formatOptional(row.Booked), row.Fields, cmp.Or(row.Time, im.CountedAt))
+		fmt.Fprintf(digest, "%q %s %d %s %s %s %s %d\n", row.SKU, r.Outcome, r.Status,
+			formatOptional(row.Units), formatOptional(row.Counted), formatOptional(row.Booked),
+			row.Fields, cmp.Or(row.Time, im.CountedAt))
 	}
 	plan := hex.EncodeToString(digest.Sum(nil)[:8])
 	if im.assumedBooked != nil {
@@ -34,7 +36,8 @@ func (im *Import) Plan(results []api.ImportResult) string {
 	return plan
 }
 
-// Outdated refuses an import that is not what was planned any more.
+// OutdatedPlanError returns the error for an import whose current plan hash differs from the one that the client
+// has previewed.
 func Outdated(planned, current string) error {
 	detail := "the import no longer matches its plan: create a new plan with dry_run=1"
 	_, plannedBooked, _ := strings.Cut(planned, "-")
@@ -44,7 +47,7 @@ func Outdated(planned, current string) error {
 	return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: detail}
 }
 
-// formatOptional is a number as a text; "-": there is none.
+// formatOptional formats a number in decimal. It returns "-" for nil.
 func formatOptional(n *int64) string {
 	if n == nil {
 		return "-"
@@ -52,10 +55,16 @@ func formatOptional(n *int64) string {
 	return strconv.FormatInt(*n, 10)
 }
 
-// Summary adds the results up.
+// Summary aggregates the results of all rows. It counts the outcomes, groups the rejections by reason, and picks
+// examples of new and changed SKUs.
 func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 	s := &api.ImportSummary{
-		Reading: im.File.Reading, Changes: largestChanges(results), Reasons: []api.ImportReason{}, Ignored: []string{}, Sheets: append([]string{}, im.File.Sheets...), Similar: findSimilarSKUs(results),
+		Reading: im.File.Reading,
+		Changes: largestChanges(results),
+		Reasons: []api.ImportReason{},
+		Ignored: []string{},
+		Sheets:  append([]string{}, im.File.Sheets...),
+		Similar: findSimilarSKUs(results),
 	}
 	for _, c := range s.Reading.Columns {
 		if c.Field == "" && c.Heading != "" {
@@ -64,9 +73,16 @@ func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 	}
 	im.summarizeNewSKUs(s, results)
 	counts := map[api.ImportOutcome]*int{
-		api.ImportCreated: &s.Created, api.ImportChanged: &s.Changed, api.ImportSame: &s.Same, api.ImportSkipped: &s.Skipped, api.ImportRefused: &s.Refused,
+		api.ImportCreated: &s.Created,
+		api.ImportChanged: &s.Changed,
+		api.ImportSame:    &s.Same,
+		api.ImportSkipped: &s.Skipped,
+		api.ImportRefused: &s.Refused,
 	}
-	lines, first, at := [][]int{}, []string{}, make(map[string]int) // by reason: its lines, and the SKU of the first
+	// These slices have one element for each of s.Reasons.
+	var lines [][]int
+	var firstSKUs []string
+	indexByReason := make(map[string]int)
 	for i := range results {
 		r := &results[i]
 		*counts[r.Outcome]++
@@ -74,29 +90,35 @@ func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 			continue
 		}
 		reason := reasonKey(r.Problem)
-		n, known := at[reason]
+		n, known := indexByReason[reason]
 		if !known {
 			n = len(lines)
-			at[reason], first = n, append(first, r.SKU)
-			s.Reasons, lines = append(s.Reasons, api.ImportReason{Outcome: r.Outcome, Code: r.Problem.Code, Detail: fullDetail(r.Problem)}), append(lines, nil)
+			indexByReason[reason] = n
+			firstSKUs = append(firstSKUs, r.SKU)
+			lines = append(lines, nil)
+			s.Reasons = append(s.Reasons, api.ImportReason{
+				Outcome: r.Outcome, Code: r.Problem.Code, Detail: fullDetail(r.Problem),
+			})
 		}
 		s.Reasons[n].Count++
 		lines[n] = append(lines[n], im.File.Rows[i].Lines...)
 	}
 	for i := range s.Reasons {
 		r := &s.Reasons[i]
-		if r.Lines = formatLineRanges(lines[i]); r.Count > 1 { // the detail is that of the first
-			r.Detail = generalizeDetail(r.Detail, first[i])
+		r.Lines = formatLineRanges(lines[i])
+		if r.Count > 1 { // The detail is that of the first row.
+			r.Detail = generalizeDetail(r.Detail, firstSKUs[i])
 		}
 	}
 	slices.SortStableFunc(s.Reasons, func(a, b api.ImportReason) int { return cmp.Compare(b.Count, a.Count) })
 	return s
 }
 
-// maxListedChanges is how many changes a summary has: what is wrong in a file is most often far off.
+// maxListedChanges is the number of changes that a summary lists. It lists the largest, because a mistake in a file
+// usually causes a large change.
 const maxListedChanges = 10
 
-// largestChanges are those of SKUs that were there.
+// largestChanges returns the changes to existing SKUs that affect the on-hand level most.
 func largestChanges(results []api.ImportResult) []api.ImportChange {
 	all := []api.ImportChange{}
 	for i := range results {
@@ -109,7 +131,8 @@ func largestChanges(results []api.ImportResult) []api.ImportChange {
 	return all[:min(len(all), maxListedChanges)]
 }
 
-// generalizeDetail has a sentence about one SKU tell of several.
+// generalizeDetail turns an error detail about one SKU into one about several, by replacing the name with "each
+// SKU".
 func generalizeDetail(detail, sku string) string {
 	if rest, begins := strings.CutPrefix(detail, "SKU "+sku+" "); begins {
 		return "Each SKU " + rest
@@ -117,47 +140,60 @@ func generalizeDetail(detail, sku string) string {
 	return strings.Replace(detail, " SKU "+sku+" ", " each SKU ", 1)
 }
 
-// summarizeNewSKUs tells of the new SKUs when they are on sale, and shows some. A file that was misread gives itself away by the largest
-// numbers, or by a name that is unlike all others.
+// summarizeNewSKUs adds to the summary the total units of the new SKUs, when they go on sale, and some examples.
+// Besides the first SKUs, the examples include those with the most units and those with the most unusual names,
+// because these reveal a misread file.
 func (im *Import) summarizeNewSKUs(s *api.ImportSummary, results []api.ImportResult) {
-	var all []int
-	forms, common := make([]string, len(results)), make(map[string]int)
+	var candidates []int // The rows of new SKUs that are not among the examples yet.
+	patterns := make([]string, len(results))
+	patternCounts := make(map[string]int)
 	for i := range results {
 		r := &results[i]
 		if r.Outcome != api.ImportCreated {
 			continue
 		}
-		all, forms[i], s.Units = append(all, i), namePattern(r.SKU), s.Units+r.After
-		switch common[forms[i]]++; {
+		candidates = append(candidates, i)
+		patterns[i] = namePattern(r.SKU)
+		patternCounts[patterns[i]]++
+		s.Units += r.After
+		switch {
 		case r.Paused:
 			s.Paused++
 		case r.OpensAt == 0:
 			s.OnSale++
 		default:
-			s.FirstOpening, s.LastOpening = min(cmp.Or(s.FirstOpening, r.OpensAt), r.OpensAt), max(s.LastOpening, r.OpensAt)
+			s.FirstOpening = min(cmp.Or(s.FirstOpening, r.OpensAt), r.OpensAt)
+			s.LastOpening = max(s.LastOpening, r.OpensAt)
 		}
 	}
 	s.New = []api.ImportNew{}
 	for _, kind := range []struct {
-		why string
-		by  func(i int) int64
-	}{{"first", func(i int) int64 { return int64(i) }}, {"largest", func(i int) int64 { return -results[i].After }}, {"strangest", func(i int) int64 { return int64(common[forms[i]]) }}} {
-		for n := 0; len(all) > 0 && (n < samplesPerKind || len(all)+len(s.New) <= 3*samplesPerKind); n++ {
-			i := slices.MinFunc(all, func(a, b int) int { return cmp.Compare(kind.by(a), kind.by(b)) })
-			if kind.why == "strangest" && 2*common[forms[i]] > len(all)+len(s.New) {
-				break
+		why  string
+		rank func(i int) int64 // The row with the lowest rank is picked first.
+	}{
+		{"first", func(i int) int64 { return int64(i) }},
+		{"largest", func(i int) int64 { return -results[i].After }},
+		{"strangest", func(i int) int64 { return int64(patternCounts[patterns[i]]) }},
+	} {
+		for n := 0; len(candidates) > 0 && (n < samplesPerKind || len(candidates)+len(s.New) <= 3*samplesPerKind); n++ {
+			i := slices.MinFunc(candidates, func(a, b int) int { return cmp.Compare(kind.rank(a), kind.rank(b)) })
+			if kind.why == "strangest" && 2*patternCounts[patterns[i]] > len(candidates)+len(s.New) {
+				break // Most names have this pattern, so it is not unusual.
 			}
-			all = slices.DeleteFunc(all, func(other int) bool { return other == i })
+			candidates = slices.DeleteFunc(candidates, func(other int) bool { return other == i })
 			row := im.File.Rows[i]
-			s.New = append(s.New, api.ImportNew{SKU: row.SKU, Name: row.Name, Units: results[i].After, Rules: results[i].Rules, Why: kind.why})
+			s.New = append(s.New, api.ImportNew{
+				SKU: row.SKU, Name: row.Name, Units: results[i].After, Rules: results[i].Rules, Why: kind.why,
+			})
 		}
 	}
 }
 
-// samplesPerKind is how many of the first, of the largest and of the strangest new SKUs are shown.
+// samplesPerKind is the number of examples that a summary shows of the first, the largest and the most unusual new
+// SKUs.
 const samplesPerKind = 3
 
-// namePattern is the same for names such as TEE-1 and SHIRT-27.
+// namePattern reduces a name to its sequence of character classes. For example, TEE-1 and SHIRT-27 both become A-9.
 func namePattern(name string) string {
 	return string(slices.Compact([]rune(strings.Map(func(r rune) rune {
 		switch {
@@ -172,7 +208,7 @@ func namePattern(name string) string {
 	}, name))))
 }
 
-// findSimilarSKUs finds SKUs that only look the same, and names some.
+// findSimilarSKUs returns up to 50 pairs of SKUs whose names differ only in case or Unicode form.
 func findSimilarSKUs(results []api.ImportResult) []string {
 	const maxPairs = 50
 	pairs, seen := []string{}, make(map[string]string, len(results))
@@ -187,7 +223,7 @@ func findSimilarSKUs(results []api.ImportResult) []string {
 	return pairs
 }
 
-// fullDetail is the detail of a problem, with all that is wrong with a row.
+// fullDetail returns the detail of a row's problem. If the row has several errors, the text lists them all.
 func fullDetail(p *api.Problem) string {
 	text := p.Detail
 	if len(p.Errors) > 1 {
@@ -200,10 +236,10 @@ func fullDetail(p *api.Problem) string {
 	return strings.Replace(text, "The body ", "The line ", 1)
 }
 
-// rowSpecificText is what differs between rows that are wrong in the same way.
+// rowSpecificText matches quoted values and numbers, which differ between rows that have the same kind of error.
 var rowSpecificText = regexp.MustCompile(`"[^"]*"|\d[\d.,]*`)
 
-// reasonKey is the same text for rows that are wrong in the same way.
+// reasonKey returns a key that is equal for problems with the same cause.
 func reasonKey(p *api.Problem) string {
 	if p.Code != problems.Invalid {
 		return p.Code
@@ -215,16 +251,18 @@ func reasonKey(p *api.Problem) string {
 	return all.String()
 }
 
-// maxLineRanges is how many ranges of lines a reason names.
+// maxLineRanges is the number of line ranges that a summary lists for one reason.
 const maxLineRanges = 20
 
-// formatLineRanges writes numbers as people do: 3, 7-12.
+// formatLineRanges sorts line numbers and formats them as ranges, such as "3, 7-12".
 func formatLineRanges(lines []int) string {
 	slices.Sort(lines)
 	var parts []string
 	for i := 0; i < len(lines); {
 		first := i
-		for i++; i < len(lines) && lines[i] <= lines[i-1]+1; i++ {
+		i++
+		for i < len(lines) && lines[i] <= lines[i-1]+1 {
+			i++
 		}
 		if len(parts) == maxLineRanges {
 			return strings.Join(append(parts, "…"), ", ")

@@ -1,5 +1,5 @@
-// Package input reads the bodies of requests to the HTTP API strictly, and knows what each field and parameter
-// may hold.
+// Package input strictly decodes the request bodies of the HTTP API, and defines the valid values of every field
+// and parameter.
 package input
 
 import (
@@ -22,59 +22,61 @@ import (
 )
 
 const (
-	// maxFieldErrors is how many errors are listed for one request or one item of a batch:
-	// enough to correct a body in one go, few enough to keep the answer small.
+	// maxFieldErrors limits the errors that are listed for one request or batch item. It is enough to fix a body in
+	// one attempt, and keeps the response small.
 	maxFieldErrors = 16
 
-	// typicalItemBytes is roughly how many bytes an item of a batch has: by it memory is made for so
-	// many as there may be.
+	// typicalItemBytes is the approximate size of a batch item. The decoder uses it to estimate the number of items
+	// in a body, and preallocates the list.
 	typicalItemBytes = 80
 )
 
-// Document reads a JSON body into a type of package api. A field that is unknown, given twice,
-// of the wrong type or outside its limits is an error. The errors are collected, so that one
-// answer lists several; the json package would stop at the first.
+// Decoder decodes a JSON body into a type of package api. A field that is unknown, repeated, of the wrong type or
+// outside its limits is an error. Unlike the json package, a Decoder continues after an error, so that one response
+// can list several.
 //
-// It is used by one goroutine at a time, and can be used again.
+// A Decoder can be reused, but is not safe for concurrent use.
 type Document struct {
 	src     bytes.Buffer
-	dec     jsontext.Decoder // checks the JSON, before the fields are read from it
+	dec     jsontext.Decoder // dec validates the syntax before any field is read.
 	json    jsontext.Value
-	offset  int    // how much of json was read
-	scratch []byte // for strings with escapes
-	Patch   bool   // the body is a merge patch (RFC 7396)
-	Plain   bool   // SKUs must be as format 3 has them, because a node of that time may get them
+	offset  int    // The read position in json.
+	scratch []byte // A buffer for unescaping strings.
+	Patch   bool   // The body is a JSON merge patch (RFC 7396).
+	// SKU names must be valid in format 3, because the cluster may contain nodes of that format.
+	Plain   bool
 	Errors  []api.FieldError
-	Refused map[int]error // the items of a batch that are not valid, by their index
+	Refused map[int]error // The errors of invalid batch items, by index.
 
-	itemIndex    int              // the index of the batch item that is being read
-	writtenTimes map[int]api.Time // see WrittenTime
+	itemIndex    int              // The index of the batch item that is being read.
+	writtenTimes map[int]api.Time // See WrittenTime.
 }
 
-// objectSchema says how to read a struct.
+// objectSchema describes how to decode a JSON object into a struct type.
 type objectSchema struct {
 	fields             []*fieldSchema
-	unknownFieldDetail string // the error for any other field
-	hasValidate        bool   // the type has a method Validate
+	unknownFieldDetail string // The error detail for a field that is not in fields.
+	hasValidate        bool   // The type implements validator.
 }
 
-// fieldSchema says how to read a field of a struct. It is required unless its tag has an option by
-// which it may be left out.
+// fieldSchema describes how to decode one field of a struct. A field is required unless its JSON tag has an option
+// such as omitempty.
 type fieldSchema struct {
 	name       string
 	index      []int
 	required   bool
 	constraint constraint
-	itemSchema *objectSchema // of a list
+	itemSchema *objectSchema // itemSchema is set only for a list of objects.
 }
 
-// schemaCache has an *object for each reflect.Type that was read.
+// schemaCache maps each reflect.Type that has been decoded to its *objectSchema.
 var schemaCache sync.Map
 
-// Prepare panics when limits lacks a field of a body, so that it is noticed at the start.
+// RegisterBodyType builds the schema of a body type in advance. It panics if constraints lacks one of the type's
+// fields, so that this mistake shows at startup.
 func Prepare(body reflect.Type) { schemaOf(body) }
 
-// schemaOf gives the object of a struct type. It panics when limits lacks one of its fields.
+// schemaOf returns the schema of a struct type. It panics if constraints lacks one of the type's fields.
 func schemaOf(t reflect.Type) *objectSchema {
 	if o, ok := schemaCache.Load(t); ok {
 		return o.(*objectSchema)
@@ -92,13 +94,14 @@ func schemaOf(t reflect.Type) *objectSchema {
 			l, ok = constraints[name]
 		}
 		if !ok {
-			panic("limits has no row for " + name)
+			panic("constraints has no entry for " + name)
 		}
 		schema := &fieldSchema{name: name, index: f.Index, required: options == "", constraint: l}
 		if f.Type.Kind() == reflect.Slice && f.Type.Elem().Kind() == reflect.Struct {
 			schema.itemSchema = schemaOf(f.Type.Elem())
 		}
-		o.fields, names = append(o.fields, schema), append(names, name)
+		o.fields = append(o.fields, schema)
+		names = append(names, name)
 	}
 	if len(names) > 0 {
 		o.unknownFieldDetail = "is unknown; known fields: " + strings.Join(names, ", ")
@@ -107,10 +110,11 @@ func schemaOf(t reflect.Type) *objectSchema {
 	return o
 }
 
-// validator is a type whose fields depend on each other.
+// validator is implemented by body types that have rules involving several fields.
 type validator interface{ Validate() []api.FieldError }
 
-// Read reads body into the struct that into points to.
+// Read decodes body into the struct that into points to. It replaces Errors and RejectedItems with the errors that
+// it finds.
 func (d *Document) Read(body []byte, into any) {
 	d.Errors, d.Refused = nil, nil
 	d.itemIndex, d.writtenTimes = 0, nil
@@ -121,7 +125,8 @@ func (d *Document) Read(body []byte, into any) {
 	}
 }
 
-// checkSyntax checks that body is one JSON value in UTF-8, in which no object has a name twice.
+// checkSyntax reports whether body is exactly one JSON value in UTF-8, without duplicate names in any object. If
+// so, it sets d.json. Otherwise, it records an error.
 func (d *Document) checkSyntax(body []byte) bool {
 	if isPlainJSON(body) {
 		d.json = body
@@ -130,7 +135,8 @@ func (d *Document) checkSyntax(body []byte) bool {
 	d.src = *bytes.NewBuffer(body)
 	d.dec.Reset(&d.src)
 	var err error
-	if d.json, err = d.dec.ReadValue(); err != nil {
+	d.json, err = d.dec.ReadValue()
+	if err != nil {
 		d.addSyntaxError(err)
 		return false
 	}
@@ -141,7 +147,7 @@ func (d *Document) checkSyntax(body []byte) bool {
 	return true
 }
 
-// addSyntaxError notes why the JSON is not valid.
+// addSyntaxError records an error of the JSON parser as a field error.
 func (d *Document) addSyntaxError(err error) {
 	pointer, detail := "", "is incomplete: unexpected end of JSON input"
 	var syntax *jsontext.SyntacticError
@@ -157,22 +163,24 @@ func (d *Document) addSyntaxError(err error) {
 	d.addError(pointer, detail)
 }
 
-// addError notes what is wrong with a part of the value that is being read.
+// addError records an error. The pointer is relative to the value that is being read, and is empty for the value
+// itself.
 func (d *Document) addError(pointer, detail string) {
 	if len(d.Errors) < maxFieldErrors {
 		d.Errors = append(d.Errors, api.FieldAt(pointer, detail))
 	}
 }
 
-// prefixPointers completes the pointers of errors that were found within a part of a value.
+// prefixPointers prepends a field name or list index to the JSON Pointers of errors that were found inside that
+// element.
 func prefixPointers(segment string, errs []api.FieldError) {
 	for _, e := range errs {
 		*e.Pointer = "/" + segment + *e.Pointer
 	}
 }
 
-// peek gives the first byte of what is next: a value, a name, or the end of an object or array.
-// Because the JSON is valid, commas and colons say no more than spaces do.
+// peek returns the first byte of the next value, name or closing bracket. It skips commas and colons like white
+// space, because the syntax has already been validated.
 func (d *Document) peek() byte {
 	for ; ; d.offset++ {
 		switch c := d.json[d.offset]; c {
@@ -183,12 +191,12 @@ func (d *Document) peek() byte {
 	}
 }
 
-// nextValue reads the next value or name.
+// nextValue consumes the next value or name, and returns its raw JSON.
 func (d *Document) nextValue() jsontext.Value {
 	first, start := d.peek(), d.offset
 	switch first {
 	case '{', '[':
-		for d.offset++; d.peek() != first+2; { // '}' or ']'
+		for d.offset++; d.peek() != first+2; { // In ASCII, '}' is '{' + 2 and ']' is '[' + 2.
 			d.nextValue()
 		}
 		d.offset++
@@ -210,7 +218,8 @@ func (d *Document) nextValue() jsontext.Value {
 // endsLiteral reports whether a byte of valid JSON ends a number, true, false or null.
 func endsLiteral(c byte) bool { return c <= ' ' || c == ',' || c == ']' || c == '}' }
 
-// readValueOfKind reads the next value, which must be of a kind; nil when it is not.
+// readValueOfKind consumes the next value. If the value is not of the given kind, it records an error and returns
+// nil. wanted describes the kind in that error.
 func (d *Document) readValueOfKind(kind jsontext.Kind, wanted string) jsontext.Value {
 	raw := d.nextValue()
 	if raw.Kind() == kind {
@@ -225,7 +234,8 @@ func (d *Document) readValueOfKind(kind jsontext.Kind, wanted string) jsontext.V
 	return nil
 }
 
-// enterContainer reads the beginning of an object or array.
+// enterContainer consumes the opening bracket of an object or array. If the next value is of another kind, it skips
+// the value, records an error and returns false.
 func (d *Document) enterContainer(begin jsontext.Kind, wanted string) bool {
 	if d.peek() != byte(begin) {
 		d.readValueOfKind(begin, wanted)
@@ -235,7 +245,8 @@ func (d *Document) enterContainer(begin jsontext.Kind, wanted string) bool {
 	return true
 }
 
-// hasMoreElements reports whether the object or array has another part. If not, it reads the end.
+// hasMoreElements reports whether the current object or array has another element. If not, it consumes the closing
+// bracket.
 func (d *Document) hasMoreElements(end jsontext.Kind) bool {
 	if d.peek() != byte(end) {
 		return true
@@ -244,7 +255,8 @@ func (d *Document) hasMoreElements(end jsontext.Kind) bool {
 	return false
 }
 
-// readObject reads an object into a struct.
+// readObject decodes an object into the struct v, and checks its required fields. If that finds no error, it calls
+// the struct's Validate method, if there is one.
 func (d *Document) readObject(o *objectSchema, v reflect.Value) {
 	if !d.enterContainer(jsontext.KindBeginObject, "an object") {
 		return
@@ -274,7 +286,8 @@ func (d *Document) readObject(o *objectSchema, v reflect.Value) {
 	}
 }
 
-// fieldMask is that of a field among those given; 0: there is no such field.
+// fieldMask returns the bit of a field in the set of fields that a body contains. It returns 0 if the schema has no
+// such field.
 func (o *objectSchema) fieldMask(name string) uint64 {
 	if i := o.fieldIndex([]byte(name)); i >= 0 {
 		return 1 << i
@@ -282,7 +295,7 @@ func (o *objectSchema) fieldMask(name string) uint64 {
 	return 0
 }
 
-// fieldIndex gives the index of a field, or -1.
+// fieldIndex returns the index of the field with a JSON name, or -1 if there is none.
 func (o *objectSchema) fieldIndex(name []byte) int {
 	for i, f := range o.fields {
 		if f.name == string(name) {
@@ -292,7 +305,7 @@ func (o *objectSchema) fieldIndex(name []byte) int {
 	return -1
 }
 
-// rejectUnknownField notes a field that the object does not have, and skips its value.
+// rejectUnknownField records an error for a field that the schema does not have, and skips its value.
 func (d *Document) rejectUnknownField(o *objectSchema, name string) {
 	detail := o.unknownFieldDetail
 	if name == "idempotency_key" {
@@ -302,7 +315,7 @@ func (d *Document) rejectUnknownField(o *objectSchema, name string) {
 	d.nextValue()
 }
 
-// readField reads the value of a field.
+// readField decodes the next value into v. In a merge patch, null resets v to its zero value.
 func (d *Document) readField(f *fieldSchema, v reflect.Value) {
 	if d.Patch && d.peek() == byte(jsontext.KindNull) {
 		d.nextValue()
@@ -332,12 +345,13 @@ func (d *Document) readField(f *fieldSchema, v reflect.Value) {
 	}
 }
 
-// readList reads a list of objects into a slice.
+// readList decodes an array of objects or SKU names into the slice v. The errors of a batch item go to
+// RejectedItems instead of Errors.
 func (d *Document) readList(f *fieldSchema, v reflect.Value) {
 	if !d.enterContainer(jsontext.KindBeginArray, "an array") {
 		return
 	}
-	if d.Patch { // it replaces what is there
+	if d.Patch { // A merge patch replaces the whole list.
 		v.SetZero()
 	}
 	if f.constraint.isBatch {
@@ -358,14 +372,14 @@ func (d *Document) readList(f *fieldSchema, v reflect.Value) {
 		n := len(d.Errors)
 		if f.itemSchema != nil {
 			d.readObject(f.itemSchema, v.Index(count))
-		} else { // all lists of texts are of SKUs
+		} else { // Every list of strings is a list of SKUs.
 			sku := constraints["sku"]
 			v.Index(count).SetString(d.readString(&sku))
 		}
 		if len(d.Errors) == n {
 			continue
 		}
-		if f.constraint.isBatch { // its pointers are completed when it is answered
+		if f.constraint.isBatch { // problems.Describe adds the item's position to the pointers.
 			d.Refused[count] = &router.Invalid{Errors: slices.Clone(d.Errors[n:])}
 			d.Errors = d.Errors[:n]
 			continue
@@ -377,16 +391,16 @@ func (d *Document) readList(f *fieldSchema, v reflect.Value) {
 	}
 }
 
-// unquote gives the text of a string, which may be used until the next call.
+// unquote returns the content of a JSON string. The result is valid only until the next call.
 func (d *Document) unquote(raw jsontext.Value) []byte {
 	if bytes.IndexByte(raw, '\\') < 0 {
 		return raw[1 : len(raw)-1]
 	}
-	d.scratch, _ = jsontext.AppendUnquote(d.scratch[:0], raw) // it is valid
+	d.scratch, _ = jsontext.AppendUnquote(d.scratch[:0], raw) // The syntax was validated.
 	return d.scratch
 }
 
-// readString reads a string.
+// readString decodes a string and checks it against a constraint. It normalizes SKU names.
 func (d *Document) readString(l *constraint) string {
 	raw := d.readValueOfKind(jsontext.KindString, "a string")
 	if raw == nil {
@@ -402,16 +416,18 @@ func (d *Document) readString(l *constraint) string {
 	return text
 }
 
-// readInteger reads a whole number.
+// readInteger decodes a whole number and checks that it is within the constraint's range.
 func (d *Document) readInteger(l *constraint) int64 {
 	raw := d.readValueOfKind(jsontext.KindNumber, "a whole number")
 	if raw == nil {
 		return 0
 	}
 	n, err := strconv.ParseInt(string(raw), 10, 64)
-	if err != nil { // 5.0 is 5, as programs write it that have only floats
+	if err != nil { // Accept 5.0 as 5, for languages that have only floating-point numbers.
 		exact, ok := new(big.Rat), false
-		if f, _ := strconv.ParseFloat(string(raw), 64); len(raw) < 40 && math.Abs(f) < 1e18 && (f != 0 || !bytes.ContainsAny(raw, "eE")) { // else it may take long
+		// An exact conversion of a very long number or an extreme exponent would be slow.
+		f, _ := strconv.ParseFloat(string(raw), 64)
+		if len(raw) < 40 && math.Abs(f) < 1e18 && (f != 0 || !bytes.ContainsAny(raw, "eE")) {
 			_, ok = exact.SetString(string(raw))
 		}
 		if ok && exact.IsInt() {

@@ -8,8 +8,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// readMetadata reads an object of the client's own, and gives it in canonical form (RFC 8785).
-// Numbers stay as they are written: a large id must not lose digits.
+// readMetadata decodes a free-form JSON object, and returns it in canonical form (RFC 8785). In a merge patch, the
+// object is merged into current. Numbers are kept as written, so that a large ID loses no digits.
 func (d *Document) readMetadata(l *constraint, current []byte) []byte {
 	object := bytes.Clone(d.readValueOfKind(jsontext.KindBeginObject, "an object"))
 	if object == nil {
@@ -19,27 +19,28 @@ func (d *Document) readMetadata(l *constraint, current []byte) []byte {
 		object = applyMergePatch(current, object)
 	}
 	canonical := jsontext.Value(object)
-	_ = canonical.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false)) // it is valid
+	// The syntax was validated.
+	_ = canonical.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false))
 	if n := int64(len(canonical)); n > l.max {
 		d.addError("", "must be at most "+strconv.FormatInt(l.max, 10)+" bytes as canonical JSON, but is "+strconv.FormatInt(n, 10))
 	}
 	return canonical
 }
 
-// applyMergePatch applies a merge patch (RFC 7396) to an object; nil: there is none yet. Both are
-// valid JSON.
+// applyMergePatch applies a JSON merge patch (RFC 7396) to the object current, which may be nil. Both must be valid
+// JSON.
 func applyMergePatch(current, patch []byte) []byte {
 	parse := func(object []byte) (tree map[string]any) {
 		d := json.NewDecoder(bytes.NewReader(object))
 		d.UseNumber()
-		_ = d.Decode(&tree) // nothing when there is none
+		_ = d.Decode(&tree) // The tree stays nil if there is no object.
 		return tree
 	}
-	merged, _ := json.Marshal(mergeObjects(parse(current), parse(patch))) // what was read can be written
+	merged, _ := json.Marshal(mergeObjects(parse(current), parse(patch))) // Decoded JSON can always be encoded.
 	return merged
 }
 
-// mergeObjects is the algorithm of RFC 7396, section 2, for a patch that is an object.
+// mergeObjects implements the algorithm of RFC 7396, section 2, for a patch that is an object.
 func mergeObjects(target, patch map[string]any) map[string]any {
 	if target == nil {
 		target = make(map[string]any, len(patch))

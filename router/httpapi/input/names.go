@@ -11,23 +11,27 @@ import (
 	"stockade/allocator"
 )
 
-// skuRule says what a SKU is made of, format3SKURule what it is made of until a cluster of the first release is upgraded.
+// These are the error details for an invalid SKU name. format3SKURule applies until a cluster of the first release
+// has been upgraded.
 var (
 	skuRule        = "must be text of 1 to " + strconv.Itoa(allocator.MaxSKULen) + " bytes, with no control or invisible characters and no leading or trailing spaces"
 	format3SKURule = "must be 1 to 64 characters from A-Z, a-z, 0-9, dot, underscore, colon, and hyphen until you run stockade cluster upgrade"
 )
 
-// isSKU reports whether a name can be that of a SKU. What nobody sees would make two SKUs of one name.
+// isSKU reports whether name is a valid SKU name. It rejects invisible characters, because they would allow two
+// SKUs whose names look the same.
 func isSKU(name string) bool {
 	sku := allocator.SKU(name)
-	return allocator.PlainSKU(sku) || allocator.ValidSKU(sku) && strings.IndexFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) < 0
+	isInvisible := func(r rune) bool { return !unicode.IsPrint(r) }
+	return allocator.PlainSKU(sku) || allocator.ValidSKU(sku) && !strings.ContainsFunc(name, isInvisible)
 }
 
-// Name is a SKU as it is kept: there are two ways to write ü, of which macOS uses the other one.
+// NormalizeSKU returns a SKU name in Unicode normalization form C, in which names are stored. For example, macOS
+// writes ü as two code points, and most other systems as one.
 func Name(sku string) string { return norm.NFC.String(sku) }
 
-// PathName is the SKU that a segment of a path stands for. Behind a ~ it is in base64url, because proxies change slashes and
-// dots; "": it can't be read.
+// SKUFromPathSegment returns the normalized SKU name in a path segment. A segment that starts with ~ is encoded in
+// base64url, because proxies rewrite slashes and dots. The result is "" if that encoding is invalid.
 func PathName(segment string) string {
 	encoded, ok := strings.CutPrefix(segment, "~")
 	if !ok {

@@ -2,10 +2,10 @@ package input
 
 import "bytes"
 
-// Limits of a plain JSON document.
+// These constants limit the documents that isPlainJSON accepts.
 const (
 	maxPlainDepth  = 8
-	maxPlainFields = 12 // in one object
+	maxPlainFields = 12 // The limit applies to each object.
 )
 
 // isPlainJSON reports whether a body is valid JSON of the kind that nearly all clients send: ASCII strings without

@@ -7,7 +7,14 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-var flagsByFilterName = map[string]shardrpc.Trait{"paused": shardrpc.Paused, "sold_out": shardrpc.SoldOut, "opens": shardrpc.Opens, "ends": shardrpc.Ends, "limited": shardrpc.Limited}
+// flagsByFilterName maps the words of the filter parameter to properties of a SKU.
+var flagsByFilterName = map[string]shardrpc.Trait{
+	"paused":   shardrpc.Paused,
+	"sold_out": shardrpc.SoldOut,
+	"opens":    shardrpc.Opens,
+	"ends":     shardrpc.Ends,
+	"limited":  shardrpc.Limited,
+}
 
 func isFilter(text string) bool {
 	for word := range strings.SplitSeq(text, ",") {
@@ -18,7 +25,7 @@ func isFilter(text string) bool {
 	return true
 }
 
-// Selection makes one of parameters that are valid.
+// ParseSelection builds a selection of SKUs from the parameters prefix, search and filter, which must be valid.
 func Selection(prefix, search, filter string) router.Selection {
 	s := router.Selection{Prefix: prefix}
 	if words := strings.Fields(strings.ToLower(Name(search))); len(words) > 0 {

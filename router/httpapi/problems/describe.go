@@ -17,16 +17,17 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// Error is an error with a code of the table of problems.
+// Error is an error that maps directly to a problem with the given code.
 type Error struct {
 	Code   string
-	Detail string // a sentence, without its first capital and its full stop
+	Detail string // A sentence. Describe capitalizes it and adds the final period.
 }
 
 // Error implements error.
 func (e *Error) Error() string { return e.Detail }
 
-// Unread is a stock file that was refused, with what is known of how it is read.
+// StockFileError is the error for a stock file that was rejected as a whole. Reading describes how the file was
+// interpreted up to the error.
 type Unread struct {
 	Cause   error
 	Reading *api.ImportReading
@@ -35,7 +36,7 @@ type Unread struct {
 // Error implements error.
 func (e *Unread) Error() string { return e.Cause.Error() }
 
-// Advice that the CLI finds in a detail and replaces with advice for the command line.
+// The CLI finds these sentences in a problem's detail, and replaces them with advice for the command line.
 const (
 	// RetryAdvice is for a request whose outcome is unknown. Do not reword it: every release of the CLI replaces this
 	// exact text with the idempotency key that it generated, and a retry without that key applies a restock twice.
@@ -44,26 +45,26 @@ const (
 	NewKeyAdvice = " If the request had an Idempotency-Key, use a new key."
 )
 
-// Origin is where an error comes from.
+// Origin describes the request that caused an error. It determines the wording of the problem.
 type Origin struct {
-	IDs     allocator.IDMark // of the cluster
-	Op      string           // the operation, as the OpenAPI document names it
-	Pointer string           // the item in a batch, as a JSON Pointer; "" for all of the body
-	Keyed   bool             // the request can be repeated
+	IDs     allocator.IDMark // IDs formats the cluster's reservation IDs.
+	Op      string           // The operation's name in the OpenAPI document.
+	Pointer string           // The JSON Pointer of the batch item, or "" for the whole body.
+	Keyed   bool             // A retry cannot apply the request twice.
 
-	CreateOnly bool // the request has If-None-Match: *
+	CreateOnly bool // The request has If-None-Match: *.
 }
 
-// Describe turns an error into the document that is answered. With the code Internal the error is a fault of the
-// program, which the caller logs.
+// Describe converts an error into the problem that the API returns. The code Internal indicates a bug, which the
+// caller must log.
 func Describe(err error, o Origin) *api.Problem {
-	if r, ok := errors.AsType[*router.Refusal](err); ok { // nearly all requests of a sale end like this
+	if r, ok := errors.AsType[*router.Refusal](err); ok { // This is by far the most frequent error in a flash sale.
 		return rejectionProblem(r, o)
 	}
 	return describeNonRejection(err, o)
 }
 
-// describeNonRejection is Describe for what is no refusal.
+// describeNonRejection implements Describe for every error that is not a shard's rejection.
 func describeNonRejection(err error, o Origin) *api.Problem {
 	var (
 		coded          *Error
@@ -109,7 +110,7 @@ func describeNonRejection(err error, o Origin) *api.Problem {
 	return New(coded.Code, strings.ToUpper(coded.Detail[:1])+coded.Detail[1:]+".")
 }
 
-// New makes the problem of a code.
+// New returns a problem with the given code and detail, and with the status and title of that code.
 func New(code, detail string) *api.Problem {
 	row := byCode[code]
 	return &api.Problem{
@@ -122,14 +123,14 @@ func New(code, detail string) *api.Problem {
 	}
 }
 
-// Bug is the answer to a bug.
+// NewInternalError returns the problem for a request that has hit a bug.
 func Bug() *api.Problem {
 	return New(Internal,
 		"The request hit a bug in Stockade and may or may not have been applied. The server log has an entry with this Request-Id.")
 }
 
-// invalidRequestProblem is the answer to a request that is not what the endpoint takes. What is wrong with an item of a batch
-// is at a pointer of the body.
+// invalidRequestProblem returns the problem for validation errors. For a batch item, it prefixes the errors'
+// pointers with itemPointer, so that they refer to the whole body.
 func invalidRequestProblem(errs []api.FieldError, itemPointer string) *api.Problem {
 	for i := range errs {
 		if p := errs[i].Pointer; p != nil && itemPointer != "" {
@@ -145,7 +146,8 @@ func invalidRequestProblem(errs []api.FieldError, itemPointer string) *api.Probl
 	return p
 }
 
-// unknownIDProblem is the answer to an id that is none of this cluster. errors says so to programs: an id that was forgotten has none.
+// unknownIDProblem returns the problem for a reservation ID that this cluster has not issued. The problem has an
+// errors field, by which clients distinguish it from the problem for a purged reservation.
 func unknownIDProblem(id router.UnknownID, itemPointer string) *api.Problem {
 	const reason = "is mistyped or belongs to another cluster"
 	p := New(allocator.CodeReservationNotFound.String(), "N"+id.Error()[1:]+". The ID "+reason+".")
@@ -156,10 +158,10 @@ func unknownIDProblem(id router.UnknownID, itemPointer string) *api.Problem {
 	return p
 }
 
-// Sentence says what is wrong with a part of a request.
+// FormatFieldError returns a field error as a full sentence.
 func Sentence(e api.FieldError) string { return errorLocation(e) + " " + e.Detail + "." }
 
-// errorLocation names the part of a request that is wrong, at the start of a sentence.
+// errorLocation names the header, parameter, column or field of an error, for use at the start of a sentence.
 func errorLocation(e api.FieldError) string {
 	switch {
 	case e.Header != "":
@@ -175,14 +177,15 @@ func errorLocation(e api.FieldError) string {
 	}
 }
 
-// rejectionProblem is the answer to a refusal.
+// rejectionProblem returns the problem for a command that a shard has rejected.
 func rejectionProblem(r *router.Refusal, o Origin) *api.Problem {
-	if int(r.Code) >= len(byOutcome) || byOutcome[r.Code] == nil { // an internal code left the cluster
+	if int(r.Code) >= len(byOutcome) || byOutcome[r.Code] == nil { // An internal code must never reach the API.
 		return Bug()
 	}
 	row := byOutcome[r.Code]
 	p := New(row.Code, "")
-	if p.Detail = expandTemplate(row.detailByOp[o.Op], r, o.IDs, p); p.Detail == "" {
+	p.Detail = expandTemplate(row.detailByOp[o.Op], r, o.IDs, p)
+	if p.Detail == "" {
 		p.Detail = cmp.Or(expandTemplate(row.detail, r, o.IDs, p), row.fallbackDetail, row.What) + " " + row.adviceFor(o.Op)
 	}
 	if r.Code == allocator.CodePreconditionFailed && o.CreateOnly {
@@ -210,18 +213,19 @@ func rejectionProblem(r *router.Refusal, o Origin) *api.Problem {
 	return p
 }
 
-// addRejectionLists adds the lists that a refusal has.
+// addRejectionLists copies a rejection's lists of differing fields and of shortages into the problem.
 func addRejectionLists(r *router.Refusal, o Origin, p *api.Problem) {
 	for _, field := range r.Differs {
 		p.Errors = append(p.Errors, api.FieldAt(o.Pointer+field, "differs from the original request with this key"))
 	}
 	for _, s := range r.Shortages {
-		p.Shortages = append(p.Shortages, api.Shortage{SKU: string(s.SKU), Requested: int64(s.Requested), Available: int64(s.Available)})
+		shortage := api.Shortage{SKU: string(s.SKU), Requested: int64(s.Requested), Available: int64(s.Available)}
+		p.Shortages = append(p.Shortages, shortage)
 	}
 }
 
-// expandTemplate replaces the names in braces by what a refusal knows, which it puts into p too. It gives ""
-// when something is not known.
+// expandTemplate replaces placeholders such as {sku} with the rejection's values, and also sets the corresponding
+// fields of p. It returns "" if the rejection lacks one of the values.
 func expandTemplate(template string, r *router.Refusal, ids allocator.IDMark, p *api.Problem) string {
 	if template == "" {
 		return ""
@@ -238,13 +242,15 @@ func expandTemplate(template string, r *router.Refusal, ids allocator.IDMark, p 
 		if value == "" {
 			return ""
 		}
-		filled, template = append(filled, value...), after
+		filled = append(filled, value...)
+		template = after
 	}
 }
 
-// placeholderValue gives one thing that a refusal knows, and puts it into p; "" when it is not known.
+// placeholderValue returns the rejection's value for a placeholder, and sets the corresponding field of p. It
+// returns "" if the rejection lacks that value.
 func placeholderValue(name string, r *router.Refusal, ids allocator.IDMark, p *api.Problem) string {
-	if r.SKU != "" { // without it there are no quantities either
+	if r.SKU != "" { // A rejection without a SKU has no quantities either.
 		switch name {
 		case "sku":
 			p.SKU = string(r.SKU)
@@ -261,7 +267,7 @@ func placeholderValue(name string, r *router.Refusal, ids allocator.IDMark, p *a
 		switch name {
 		case "reservation":
 			view := router.Document(ids, &r.Reservation)
-			if r.Reservation.Created != 0 { // a receipt has no times
+			if r.Reservation.Created != 0 { // A receipt has no times, and is not a complete reservation.
 				p.Reservation = &view
 			}
 			return view.ID
@@ -276,18 +282,18 @@ func placeholderValue(name string, r *router.Refusal, ids allocator.IDMark, p *a
 	return ""
 }
 
-// setQuantityField puts a quantity of a refusal into a problem.
+// setQuantityField stores a rejection's quantity in a field of a problem, and returns the quantity as text.
 func setQuantityField(to **int64, q allocator.Quantity, code allocator.Code) string {
 	n := int64(q)
 	if code == allocator.CodeTTLLimitExceeded {
-		n /= 1000 // the shard counts milliseconds, the API seconds
+		n /= 1000 // The ledger uses milliseconds, and the API uses seconds.
 	}
 	*to = &n
 	return strconv.FormatInt(n, 10)
 }
 
-// unavailableProblem is the answer to a request that was not done because a shard, or
-// a place in a queue, could not be had.
+// unavailableProblem returns the problem for a request that was not applied, because a shard was unavailable or a
+// queue was full.
 func unavailableProblem(u *router.Unavailable) *api.Problem {
 	shard := int(u.Shard)
 	where := "Shard " + strconv.Itoa(shard)
@@ -322,7 +328,7 @@ func unavailableProblem(u *router.Unavailable) *api.Problem {
 	return p
 }
 
-// Since says since when, if it is known.
+// SinceSuffix returns " (since TIME)" for the end of an error detail. It returns "" if t is zero.
 func Since(t time.Time) string {
 	if t.IsZero() {
 		return ""
@@ -330,7 +336,8 @@ func Since(t time.Time) string {
 	return " (since " + api.TimeOf(t).String() + ")"
 }
 
-// unknownOutcomeProblem is the answer when nobody knows what became of the request.
+// unknownOutcomeProblem returns the problem for a request that may or may not have been applied. u is nil if the
+// request timed out and its shard is unknown.
 func unknownOutcomeProblem(u *router.UnknownOutcome, o Origin) *api.Problem {
 	advice := RetryAdvice + ", until you get a different response."
 	if !o.Keyed {

@@ -1,5 +1,6 @@
-// Package problems knows what can go wrong with a request to the HTTP API: for each code the status and the words
-// (problems.go, refusals.go), and which error is answered with which (describe.go).
+// Package problems defines the error responses of the HTTP API, which are called problems as in RFC 9457.
+// problems.go and rejections.go define the status and the texts of each error code. describe.go converts Go errors
+// into problems.
 package problems
 
 import (
@@ -11,7 +12,7 @@ import (
 	"stockade/router/api"
 )
 
-// Codes of problems that are not outcomes of a command.
+// These are the error codes that do not correspond to a result code of the ledger.
 const (
 	Invalid          = "invalid-request"
 	NoPath           = "path-not-found"
@@ -43,22 +44,23 @@ const (
 	BackupIncomplete = "backup-incomplete"
 )
 
-// definition is one row of the table: how the API answers a code, and how it
-// explains it. What is not said of Done, Retry and Retryable follows from the status. The table is the only place that knows; the pages under
-// /problems/, the command line's explanations and the metrics read it.
+// definition specifies the response for one error code, and its explanation. Done, Retry and Retryable have
+// defaults that follow from the status. The definitions are the only source of this information: the pages under
+// /problems/, the CLI's explanations and the metrics all use them.
 type definition struct {
 	api.Explanation
-	outcome allocator.Code // of a command
+	outcome allocator.Code // The ledger's result code, if the problem is a rejection.
 
-	// detail begins the JSON field detail, and Do ends it. Values replace the names in braces, and are also
-	// fields of the answer: see fact. If detail is empty, or a value is unknown, What is sent instead. on has
-	// all of the field for single operations.
+	// detail is the template for the start of the response's detail field, which ends with Do. Its placeholders are
+	// replaced with values that also become fields of the response (see placeholderValue). If detail is empty or a
+	// value is unknown, What is sent instead. detailByOp has templates for the whole field, by operation.
 	detail       string
 	detailByOp   map[string]string
-	fieldPointer string // the field of the body that is wrong, if the code says so
+	fieldPointer string // The JSON Pointer of the invalid body field, if the code implies one.
 
-	// What and Do cover every operation that can return the code. Where that would be irrelevant or misleading in one
-	// response, fallback replaces What, and advice replaces Do. advice is keyed by operation, with anyOp as the default.
+	// What and Do cover every operation that can return the code. Where that would be irrelevant or misleading in
+	// one response, fallbackDetail replaces What, and advice replaces Do. advice is keyed by operation, with anyOp
+	// as the default.
 	fallbackDetail string
 	advice         map[string]string
 }
@@ -69,11 +71,11 @@ const anyOp = "*"
 // adviceFor returns the sentences that end the detail of a response to op.
 func (p *definition) adviceFor(op string) string { return cmp.Or(p.advice[op], p.advice[anyOp], p.Do) }
 
-// definitions has them all, refusals first, in their order of precedence.
+// definitions lists all error codes. Rejections come first, in their order of precedence.
 var definitions = slices.Concat(rejections, otherProblems)
 
-// byCode finds a row by its code, byOutcome by the outcome of a command; the latter has nil for
-// what never leaves the cluster.
+// byCode indexes the definitions by error code, and byOutcome by the ledger's result code. byOutcome contains nil
+// for result codes that are internal to the cluster.
 var (
 	byCode    = make(map[string]*definition, len(definitions))
 	byOutcome = make([]*definition, len(allocator.Codes()))
@@ -112,7 +114,7 @@ func defaultRetryAdvice(status int) string {
 	return "No. The same request would be rejected again."
 }
 
-// otherProblems are the problems of requests that came to no outcome.
+// otherProblems defines the error codes that are not rejections by the ledger.
 var otherProblems = []definition{
 	{Explanation: api.Explanation{
 		Code: Invalid, Status: http.StatusBadRequest,
@@ -287,8 +289,8 @@ var otherProblems = []definition{
 	}},
 }
 
-// Explain gives the explanation of a problem's code, as `stockade explain CODE`
-// prints it. It reports false when there is no such code.
+// Explain returns the explanation of an error code, which `stockade explain CODE` prints. It returns false if the
+// code does not exist.
 func Explain(code string) (api.Explanation, bool) {
 	row, ok := byCode[code]
 	if !ok {
@@ -297,8 +299,7 @@ func Explain(code string) (api.Explanation, bool) {
 	return row.Explanation, true
 }
 
-// All lists all explanations: refusals in their order of precedence,
-// then everything else that can go wrong.
+// All returns the explanations of all error codes. Rejections come first, in their order of precedence.
 func All() []api.Explanation {
 	all := make([]api.Explanation, len(definitions))
 	for i := range definitions {

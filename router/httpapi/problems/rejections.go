@@ -7,14 +7,14 @@ import (
 	"stockade/router/api"
 )
 
-// purgedDetailPrefix begins the detail about a reservation that no shard has. Its id has the cluster's
-// check characters (see unknownIDProblem for others), so there was one.
+// purgedDetailPrefix begins the detail for a reservation that its shard does not have. The ID has this cluster's
+// check characters, so the reservation once existed. unknownIDProblem handles all other IDs.
 const purgedDetailPrefix = "The reservation ID is valid, but the reservation ended and was purged after the retention period. "
 
-// purgedDetail ends it where nothing is left to do.
+// purgedDetail is the whole detail for operations that need no further action after the purge.
 const purgedDetail = purgedDetailPrefix + "It no longer reserves any units. Create a new reservation if the buyer still wants them."
 
-// Texts that are used in several places or outside the table.
+// These texts are used by several definitions, or outside the definitions.
 const (
 	overQuantityDetail     = "SKU {sku} has a limit of {limit} per reservation, but the request is for {requested}. Request fewer units."
 	bundleConversionDetail = "Cannot convert SKU {sku} to or from a bundle, because its stock records would become invalid. Create a SKU with a different name."
@@ -26,7 +26,7 @@ const (
 	restockInsteadAdvice   = "If the returned units can be sold again, add them with /restock on the admin port."
 )
 
-// rejections are the outcomes of commands that may leave the cluster, except OK.
+// rejections defines the error code for each of the ledger's result codes that can reach a client, except OK.
 var rejections = []definition{
 	{
 		outcome:        allocator.CodeKeyReused,

@@ -1,0 +1,33 @@
+package httpapi
+
+import (
+	"net/http"
+	"strings"
+	"time"
+
+	"stockade/router/api"
+	"stockade/router/httpapi/problems"
+)
+
+// This file contains code that exists only for older formats and released clients.
+
+// setSalesLegacy stops sales in a cluster that uses format 4 or older, by pausing every SKU in a bulk change. It rejects
+// a request to resume sales, because only an undo of that change knows which SKUs to resume.
+func (c *call) setSalesLegacy(stop bool) error {
+	if !stop {
+		return &problems.Error{Code: problems.ChangeRefused, Detail: "until you run stockade cluster upgrade, stopping sales pauses each SKU in a bulk change. To resume sales, undo that change in the console's audit log or with stockade sku undo"}
+	}
+	result, err := c.runBulkChange(&api.BulkRequest{All: true, Paused: &stop})
+	if err != nil {
+		return err
+	}
+	result.Done = true
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTimeout))
+	return c.writeJSONOrFail(api.Sales{BySKU: result}, nil)
+}
+
+// isFirstReleaseGoClient reports whether a request comes from the Go client of the first release, which is the only
+// client that sends no Accept header. That client stops at events that have neither a reservation nor a SKU.
+func isFirstReleaseGoClient(h http.Header) bool {
+	return h.Get("Accept") == "" && strings.HasPrefix(h.Get("User-Agent"), "Go-http-client/")
+}
