@@ -19,15 +19,16 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// The senders of the tests below: three without a valid token, one for each role, and two administrators for
-// a part of the SKUs, of which the second one's does not exist.
+// testTokens are the clients of the tests. The first three have no valid token, and the next four have one role
+// each. The last two are administrators with a SKU prefix: that of "own" covers the SKU demo, and that of "other"
+// covers no existing SKU.
 var testTokens = []clusterconfig.Token{
 	{Name: "none"}, {Name: "wrong"}, {Name: "revoked"},
 	{Name: "reader", Role: clusterconfig.RoleRead}, {Name: "seller", Role: clusterconfig.RoleSell}, {Name: "store", Role: clusterconfig.RoleStock}, {Name: "boss", Role: clusterconfig.RoleAdmin},
 	{Name: "own", Role: clusterconfig.RoleAdmin, SKUPrefix: "de"}, {Name: "other", Role: clusterconfig.RoleAdmin, SKUPrefix: "x:"},
 }
 
-// newHarnessWithTokens gives a harness with the senders' tokens, and their Authorization headers by name.
+// newHarnessWithTokens returns a harness whose cluster has the testTokens, and their Authorization headers by name.
 func newHarnessWithTokens(t *testing.T) (h *harness, headers map[string]string) {
 	h, headers = newHarness(t), map[string]string{"wrong": "Authorization: Bearer stk_boss_AAAA"}
 	for _, token := range testTokens {
@@ -45,19 +46,21 @@ func newHarnessWithTokens(t *testing.T) (h *harness, headers map[string]string) 
 	return h, headers
 }
 
-// TestTwoAuthorizationHeadersAreRejected checks that a request with two Authorization headers is rejected, although each is valid.
+// TestTwoAuthorizationHeadersAreRejected checks that a request with two Authorization headers is rejected, although
+// each is valid.
 func TestTwoAuthorizationHeadersAreRejected(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
 	h.do("POST", "/v1/reservations", reserveOneDemo, headers["seller"], headers["boss"]).
 		wantProblem(http.StatusUnauthorized, problems.Unauthorized)
 }
 
-// stateFingerprint is all that a request can change.
+// stateFingerprint returns a string that changes whenever a shard receives a command or the cluster configuration
+// changes.
 func (h *harness) stateFingerprint() string {
 	return fmt.Sprintf("%d %p", h.shards.Commands(), h.members.Cluster())
 }
 
-// nonAPIRequests are requests beside validRequests: with them there is one for each route.
+// nonAPIRequests has a request for each route that validRequests does not cover.
 var nonAPIRequests = []struct{ method, path, body string }{
 	{"GET", "/", ""}, {"GET", "/livez", ""}, {"GET", "/readyz", ""}, {"GET", "/startupz", ""}, {"GET", "/openapi.json", ""},
 	{"GET", "/problems", ""}, {"GET", "/problems/forbidden", ""}, {"GET", "/metrics", ""}, {"GET", "/console/app.js", ""}, {"GET", "/console/stream", ""},
@@ -65,8 +68,8 @@ var nonAPIRequests = []struct{ method, path, body string }{
 	{"GET", "/debug/pprof/symbol", ""}, {"POST", "/debug/pprof/symbol", ""},
 }
 
-// TestAuthorizationMatrix sends every request by every sender. The API's description says which role each needs. Who
-// may not gets 401 or 403, and has changed nothing.
+// TestAuthorizationMatrix sends every request with every token. The OpenAPI document specifies the required roles.
+// A client without permission must get status 401 or 403, and its request must change nothing.
 func TestAuthorizationMatrix(t *testing.T) {
 	roles := []string{"", "read", "sell", "stock", "admin"}
 	reached := make(map[string]bool)
@@ -75,7 +78,7 @@ func TestAuthorizationMatrix(t *testing.T) {
 		reached[route.method+route.path] = true
 		path, method := openAPIPath(route.path), strings.ToLower(row.method)
 		if route.op == opPprof {
-			path, method = "/debug/pprof/{page}", "get" // the document has one entry for all of them
+			path, method = "/debug/pprof/{page}", "get" // The document has one entry for all profiles.
 		}
 		security, _ := loadOpenAPI().At("/paths/" + openapitest.Escape(path) + "/" + method + "/security")
 		requiredRole := roles[1+slices.IndexFunc(roles[1:], func(r string) bool { return strings.Contains(fmt.Sprint(security), "["+r+"]") })]
@@ -99,7 +102,9 @@ func TestAuthorizationMatrix(t *testing.T) {
 				want = http.StatusUnauthorized
 			case slices.Index(roles, string(token.Role)) < slices.Index(roles, requiredRole):
 				want = http.StatusForbidden
-			case token.SKUPrefix != "" && !route.checksSKUPrefix && !strings.Contains(row.path, "demo"), token.Name == "other" && route.op != "nodes" && route.op != "events" && route.op != "undo_change", token.SKUPrefix != "" && (route.op == "list_skus" || route.op == opBulk):
+			case token.SKUPrefix != "" && !route.checksSKUPrefix && !strings.Contains(row.path, "demo"),
+				token.Name == "other" && route.op != "nodes" && route.op != "events" && route.op != "undo_change",
+				token.SKUPrefix != "" && (route.op == "list_skus" || route.op == opBulk):
 				want = http.StatusForbidden
 			}
 			got := a.StatusCode
@@ -107,10 +112,10 @@ func TestAuthorizationMatrix(t *testing.T) {
 				got = http.StatusForbidden
 			}
 			if denied := got == http.StatusUnauthorized || got == http.StatusForbidden; denied != (want != 0) || denied && got != want {
-				t.Errorf("%s %s by %s: %d, want %d: %s", row.method, row.path, token.Name, got, want, a.body)
+				t.Errorf("%s %s with token %s returned status %d, want %d (0 means permitted): %s", row.method, row.path, token.Name, got, want, a.body)
 			}
 			if want != 0 && h.stateFingerprint() != before {
-				t.Errorf("%s %s by %s was refused, and did something", row.method, row.path, token.Name)
+				t.Errorf("%s %s with token %s was denied, but changed the state", row.method, row.path, token.Name)
 			}
 		}
 	}
@@ -121,7 +126,7 @@ func TestAuthorizationMatrix(t *testing.T) {
 	}
 }
 
-// TestStreamsEndWhenTokenIsRevoked: who streams when his token is revoked, or is good for less, gets nothing more.
+// TestStreamsEndWhenTokenIsRevoked checks that a stream sends nothing more after its token has been revoked.
 func TestStreamsEndWhenTokenIsRevoked(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
 	for _, path := range []string{"/console/stream", "/v1/events"} {
@@ -138,15 +143,15 @@ func TestStreamsEndWhenTokenIsRevoked(t *testing.T) {
 		if isForDataPort(r) {
 			handler = h.data
 		}
-		serveInCurrentMode(handler, revoke, r) // it returns
+		serveInCurrentMode(handler, revoke, r) // This returns when the stream ends.
 		if revoke.flushes != 1 {
-			t.Errorf("%s: %d parts were sent", path, revoke.flushes)
+			t.Errorf("%s sent %d parts, want 1", path, revoke.flushes)
 		}
 		h.members.cluster = cluster
 	}
 }
 
-// flushHookRecorder is a client of a stream to which something happens after the first part.
+// flushHookRecorder is a response recorder that counts the flushes of a stream, and calls a hook on each.
 type flushHookRecorder struct {
 	*httptest.ResponseRecorder
 	onFlush func()
@@ -159,7 +164,8 @@ func (r *flushHookRecorder) Flush() {
 	r.onFlush()
 }
 
-// TestClusterCertificateReplacesToken: who has a certificate of the cluster needs no token, and without tokens nobody does.
+// TestClusterCertificateReplacesToken checks that a client with a certificate of the cluster needs no token, and
+// that no client needs one while the cluster has no tokens.
 func TestClusterCertificateReplacesToken(t *testing.T) {
 	h, _ := newHarnessWithTokens(t)
 	r := httptest.NewRequest(http.MethodGet, "/v1/cluster/tokens", nil)
@@ -168,12 +174,13 @@ func TestClusterCertificateReplacesToken(t *testing.T) {
 	r.TLS.VerifiedChains = [][]*x509.Certificate{{{Subject: pkix.Name{CommonName: "a"}}}}
 	h.send(r).wantStatus(http.StatusOK)
 	if !strings.Contains(h.log.String(), `who="certificate a"`) {
-		t.Errorf("the log does not say who it was: %s", h.log)
+		t.Errorf("the log is %s, want it to name the certificate", h.log)
 	}
 	newHarness(t).do("GET", "/v1/cluster/tokens", "").wantStatus(http.StatusOK)
 }
 
-// TestPlaintextClientsCannotChangeAccess: while a cluster turns secure, who speaks no TLS changes nothing that gives access.
+// TestPlaintextClientsCannotChangeAccess checks that a node with TLS certificates rejects token changes and
+// restores over plaintext.
 func TestPlaintextClientsCannotChangeAccess(t *testing.T) {
 	h := newHarness(t)
 	h.admin.(*portHandler).Plain = true
@@ -184,7 +191,7 @@ func TestPlaintextClientsCannotChangeAccess(t *testing.T) {
 		before := h.stateFingerprint()
 		h.do(row[0], row[1], row[2]).wantProblem(http.StatusForbidden, problems.Forbidden)
 		if h.stateFingerprint() != before {
-			t.Errorf("%s %s was refused, and did something", row[0], row[1])
+			t.Errorf("%s %s was denied, but changed the state", row[0], row[1])
 		}
 	}
 	r := newRequest("PUT", "/v1/cluster/tokens/shop", `{"role":"admin","sha256":"`+strings.Repeat("00", 32)+`"}`)
@@ -192,7 +199,8 @@ func TestPlaintextClientsCannotChangeAccess(t *testing.T) {
 	h.send(r).wantStatus(http.StatusCreated)
 }
 
-// TestRestrictedTokenInBatches: a token for some SKUs does with a batch what it may, and no more.
+// TestRestrictedTokenInBatches checks that a token with a SKU prefix is denied only for the batch items outside
+// that prefix.
 func TestRestrictedTokenInBatches(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
 	mug := strings.Replace(reserveOneDemo, "demo", "mug", 1)
@@ -208,7 +216,7 @@ func TestRestrictedTokenInBatches(t *testing.T) {
 		h.do("POST", path, body, headers["own"]).wantStatus(http.StatusOK).decode(&got)
 		for i, r := range got.Results {
 			if foreign := i != 1; foreign != (r.Problem != nil && r.Problem.Code == problems.Forbidden) {
-				t.Errorf("%s, item %d: %+v", path, i, r)
+				t.Errorf("%s, item %d: got %+v, want forbidden: %t", path, i, r, foreign)
 			}
 		}
 	}
@@ -218,9 +226,9 @@ func TestRestrictedTokenInBatches(t *testing.T) {
 }
 
 func TestTokenRateLimit(t *testing.T) {
-	for _, path := range []string{"/v1/reservations/batch", "/v1/skus/import"} { // as many as their items
+	for _, path := range []string{"/v1/reservations/batch", "/v1/skus/import"} { // Each item counts as one request.
 		h, headers := newHarnessWithTokens(t)
-		h.members.cluster.Tokens[0].Limit = 3 // boss
+		h.members.cluster.Tokens[0].Limit = 3 // This is the token "boss".
 		body := `{"sku":"a1","on_hand":1}` + "\n" + `{"sku":"a2","on_hand":1}` + "\n" + `{"sku":"a3","on_hand":1}`
 		if strings.HasSuffix(path, "batch") {
 			body = `{"reservations":[` + reserveOneDemo + `,` + reserveOneDemo + `,` + reserveOneDemo + `]}`
@@ -229,19 +237,20 @@ func TestTokenRateLimit(t *testing.T) {
 		h.do("GET", "/v1/nodes", "", headers["boss"]).wantProblem(http.StatusTooManyRequests, problems.RateLimited)
 	}
 	h, headers := newHarnessWithTokens(t)
-	h.members.cluster.Tokens[0].Limit = 1 // boss
+	h.members.cluster.Tokens[0].Limit = 1 // This is the token "boss".
 	first := h.do("GET", "/v1/nodes", "", headers["boss"]).wantStatus(http.StatusOK)
 	if got := first.Header.Get("RateLimit") + " " + first.Header.Get("RateLimit-Policy"); got != `"requests";r=0 "requests";q=1;w=1` {
-		t.Errorf("the headers are %s", got)
+		t.Errorf("the RateLimit headers are %s, want none remaining of 1 per second", got)
 	}
 	asked := h.shardRequestCount()
 	a := h.do("POST", "/v1/reservations", reserveOneDemo, headers["boss"])
 	if p := a.wantProblem(http.StatusTooManyRequests, problems.RateLimited); !p.Retryable || a.Header.Get("Retry-After") != "1" || h.shardRequestCount() != asked {
-		t.Errorf("%+v, %v", p, a.Header)
+		t.Errorf("got %+v with headers %v, want a retryable problem with Retry-After: 1 and no shard request", p, a.Header)
 	}
 }
 
-// TestTokenLifecycle covers the life of tokens, and that nobody loses the way to change them.
+// TestTokenLifecycle creates, changes and revokes tokens, and checks that an unrestricted admin token always
+// remains.
 func TestTokenLifecycle(t *testing.T) {
 	h := newHarness(t)
 	const boss, shop = "/v1/cluster/tokens/boss", "/v1/cluster/tokens/shop"
@@ -260,8 +269,10 @@ func TestTokenLifecycle(t *testing.T) {
 		}
 		return a
 	}
-	h.do("PUT", boss, `{"role":"admin","sku_prefix":"a","sha256":"`+strings.Repeat("00", 32)+`"}`).wantProblem(http.StatusConflict, problems.ChangeRefused) // nobody could take it back
-	put(shop, "sell", "").wantProblem(http.StatusConflict, problems.ChangeRefused)                                                                          // nobody would need it
+	// The first token must be an unrestricted admin token, because only such a token can manage tokens.
+	h.do("PUT", boss, `{"role":"admin","sku_prefix":"a","sha256":"`+strings.Repeat("00", 32)+`"}`).
+		wantProblem(http.StatusConflict, problems.ChangeRefused)
+	put(shop, "sell", "").wantProblem(http.StatusConflict, problems.ChangeRefused)
 	asAdmin := "Authorization: " + put(boss, "admin", "boss", "If-None-Match: *").wantStatus(http.StatusCreated).Request.Header.Get("Authorization")
 	put(shop, "sell", "").wantProblem(http.StatusUnauthorized, problems.Unauthorized)
 	put(shop, "sell", "", asAdmin).wantStatus(http.StatusCreated)
@@ -270,7 +281,7 @@ func TestTokenLifecycle(t *testing.T) {
 	var all api.Tokens
 	h.do("GET", "/v1/cluster/tokens", "", asAdmin).wantStatus(http.StatusOK).decode(&all)
 	if want := []api.Token{{Name: "boss", Role: "admin"}, {Name: "shop", Role: "sell", SKUPrefix: "a", RequestsPerSecond: 7}}; !slices.Equal(all.Tokens, want) {
-		t.Errorf("the tokens are %+v", all)
+		t.Errorf("the tokens are %+v, want %+v", all, want)
 	}
 	h.do("PUT", boss, `{"role":"sell"}`, asAdmin).wantProblem(http.StatusConflict, problems.ChangeRefused)
 	h.do("DELETE", boss, "", asAdmin).wantProblem(http.StatusConflict, problems.ChangeRefused)
@@ -279,7 +290,8 @@ func TestTokenLifecycle(t *testing.T) {
 	h.do("PUT", shop, `{"role":"sell"}`, asAdmin).wantProblem(http.StatusNotFound, problems.NoToken)
 }
 
-// TestTokenExpiryAndLastUse: the list says when each was sent last. Somebody must be able to administer for ever.
+// TestTokenExpiryAndLastUse checks that an expired token is rejected, that the last admin token cannot expire, and
+// that the token list shows each token's last use.
 func TestTokenExpiryAndLastUse(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
 	h.upgrade()
@@ -293,7 +305,7 @@ func TestTokenExpiryAndLastUse(t *testing.T) {
 	h.do("GET", "/v1/cluster/tokens", "", headers["boss"]).decode(&all)
 	for _, k := range all.Tokens {
 		if used := k.Name == "boss" || k.Name == "seller"; used != (k.LastUsedAt != 0) || used != (k.LastUsedFrom == "192.0.2.1") {
-			t.Errorf("%+v", k)
+			t.Errorf("got token %+v, want a last use from 192.0.2.1: %t", k, used)
 		}
 	}
 }

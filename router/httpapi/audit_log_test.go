@@ -15,7 +15,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// historyNode is a node that keeps a history.
+// historyNode is a fake node that serves history requests from a real store.
 type historyNode struct {
 	shardrpc.Node
 	*history.Store
@@ -25,7 +25,8 @@ func (k historyNode) History(ctx context.Context, question []byte) ([]byte, erro
 	return k.Answer(ctx, question)
 }
 
-// enableAuditLog has the harness keep a diary. written waits until what was done is in it.
+// enableAuditLog gives the admin port an audit log. The returned function waits until all entries so far are
+// stored.
 func (h *harness) enableAuditLog() (flush func()) {
 	store, err := history.OpenStore(h.t.TempDir(), h.admin.(*portHandler).Log)
 	if err != nil {
@@ -41,15 +42,18 @@ func (h *harness) enableAuditLog() (flush func()) {
 	return func() { r.Run(stop) }
 }
 
-// TestAuditLogHasOnlyChanges has what was changed, and not what was only looked at, tried or refused. Its pages have each note once.
+// TestAuditLogHasOnlyChanges checks that the audit log omits reads, dry runs, rejected requests and requests
+// without effect. Paging must return each entry once.
 func TestAuditLogHasOnlyChanges(t *testing.T) {
 	h := newHarness(t)
 	flushAuditLog := h.enableAuditLog()
-	h.do("POST", "/v1/skus/demo/pause", "", "Request-Id: 1").wantStatus(http.StatusOK) // by which those of the same millisecond are in order
-	h.do("POST", "/v1/skus/demo/pause", "").wantStatus(http.StatusOK)                  // it was
+	// The request ID orders the entries of one millisecond.
+	h.do("POST", "/v1/skus/demo/pause", "", "Request-Id: 1").wantStatus(http.StatusOK)
+	h.do("POST", "/v1/skus/demo/pause", "").wantStatus(http.StatusOK) // The SKU is already paused.
 	h.do("GET", "/v1/cluster/tokens", "").wantStatus(http.StatusOK)
 	h.do("POST", "/v1/skus/import?dry_run=1", "sku,on_hand\nhat,5\n").wantStatus(http.StatusOK)
-	h.do("POST", "/v1/skus/import", "sku,on_hand\ndemo,5\n").wantStatus(http.StatusOK) // it exists, so this changes nothing
+	// The SKU exists, so this changes nothing.
+	h.do("POST", "/v1/skus/import", "sku,on_hand\ndemo,5\n").wantStatus(http.StatusOK)
 	h.do("POST", "/v1/skus/none/resume", "").wantStatus(http.StatusNotFound)
 	h.injectedErr = &router.Unavailable{Shard: 1}
 	h.do("POST", "/v1/skus/demo/resume", "")
@@ -70,13 +74,13 @@ func TestAuditLogHasOnlyChanges(t *testing.T) {
 		cursor = "&cursor=" + *page.NextCursor
 	}
 	if !slices.Equal(ops, []string{"resume demo", "pause demo"}) {
-		t.Errorf("the diary has %q", ops)
+		t.Errorf("the audit log has %q, want only the resume and the first pause", ops)
 	}
 	h.do("GET", "/v1/diary?cursor=x", "").wantStatus(http.StatusBadRequest)
 }
 
-// TestAuditLogWithUnknownOutcomes: a change that timed out is told once, however often it was tried, and as one that may not have been
-// done. What it came to follows.
+// TestAuditLogWithUnknownOutcomes checks that all timed-out attempts of a request share one entry, which is marked
+// as unknown. A later successful attempt gets its own entry.
 func TestAuditLogWithUnknownOutcomes(t *testing.T) {
 	h := newHarness(t)
 	flushAuditLog := h.enableAuditLog()
@@ -99,11 +103,12 @@ func TestAuditLogWithUnknownOutcomes(t *testing.T) {
 		got += fmt.Sprintf("%s %v, ", n.RequestID, n.Unknown)
 	}
 	if got != "7 false, 3 true, 1 true, " {
-		t.Errorf("the diary has %s", got)
+		t.Errorf("the audit log has %q, want request 7 as known, and requests 3 and 1 as unknown", got)
 	}
 }
 
-// TestAuditLogFilteredBySKU has all that was done to a SKU, also to many at once or by a move from another one.
+// TestAuditLogFilteredBySKU checks that the entries for a SKU include imports, count batches and moves from other
+// SKUs.
 func TestAuditLogFilteredBySKU(t *testing.T) {
 	h := newHarness(t)
 	h.members.cluster.Format = format.Newest
@@ -127,7 +132,7 @@ func TestAuditLogFilteredBySKU(t *testing.T) {
 			got += n.RequestID
 		}
 		if got != want {
-			t.Errorf("%s: %s, want %s", sku, got, want)
+			t.Errorf("the audit log of %s has the request IDs %s, want %s", sku, got, want)
 		}
 	}
 }

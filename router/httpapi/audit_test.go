@@ -9,7 +9,8 @@ import (
 	"stockade/router/access"
 )
 
-// TestAdminRequestsAreLogged: the log has one line for each thing that an administrator did: who, what, and what is different since.
+// TestAdminRequestsAreLogged checks that each administrative request writes one log line with the client, the
+// operation and the changed fields.
 func TestAdminRequestsAreLogged(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
 	key := "Idempotency-Key: k"
@@ -50,7 +51,7 @@ func TestAdminRequestsAreLogged(t *testing.T) {
 			t.Errorf("%s %s: %d, want a line with\n%s, got\n%s", row.method, row.path, a.StatusCode, row.want, line)
 		}
 		if strings.Contains(line, "abab") {
-			t.Errorf("the log has the hash of a token: %s", line)
+			t.Errorf("the log contains the hash of a token: %s", line)
 		}
 	}
 	h.log.Reset()
@@ -59,16 +60,16 @@ func TestAdminRequestsAreLogged(t *testing.T) {
 		h.do("POST", "/v1/skus/demo/pause", "", headers["seller"]).wantProblem(http.StatusForbidden, "forbidden")
 	}
 	if log := h.log.String(); strings.Count(log, "\n") != 2 || !strings.Contains(log, `who=unknown from=192.0.2.1`) || !strings.Contains(log, `who="token seller"`) || strings.Contains(log, secret) {
-		t.Errorf("refused requests:\n%s", log)
+		t.Errorf("the log of denied requests is\n%s\nwant one line for each of the two clients, without the secret", log)
 	}
 }
 
-// TestAdminWriteRoutesReadAuditState: a route that changes something says what to compare, or the log would not tell. What is erased stays
-// out of it.
+// TestAdminWriteRoutesReadAuditState checks that every admin route that changes something has a readState function
+// for the audit log. The listed exceptions log their own details, and an erased buyer must not be logged at all.
 func TestAdminWriteRoutesReadAuditState(t *testing.T) {
 	for _, r := range adminRoutes {
 		if changes := r.role == roleAdmin && r.method != http.MethodGet && r.handle != nil; changes && r.readState == nil && !slices.Contains([]string{opImport, opBulk, "undo_change", "erase_buyer", "set_returns_for"}, r.op) {
-			t.Errorf("%s has no state", r.op)
+			t.Errorf("route %s changes something, but has no readState function", r.op)
 		}
 	}
 }

@@ -15,9 +15,9 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// BenchmarkEdgeRefusal refuses reservations of a SKU that is sold out on 16
-// shards, by real levels: the whole handler, and the same over loopback beside a
-// handler that does nothing. The ratio of the last two is what counts.
+// BenchmarkEdgeRefusal measures rejections for a SKU that the level table shows as sold out on 16 shards. It
+// measures the handler alone, the handler over loopback, and a baseline handler over loopback. The ratio of the
+// last two is the relevant result.
 func BenchmarkEdgeRefusal(b *testing.B) {
 	data := newSoldOutHandler(b)
 	b.Run("handler", func(b *testing.B) { benchmarkRequest(b, data, "/v1/reservations", reserveOneDemo) })
@@ -25,7 +25,7 @@ func BenchmarkEdgeRefusal(b *testing.B) {
 	b.Run("nothing", func(b *testing.B) { benchmarkOverLoopback(b, http.HandlerFunc(serveBaseline), http.StatusConflict) })
 }
 
-// serveBaseline reads the request and answers with as many bytes as a refusal has.
+// serveBaseline reads the request, and responds with as many bytes as a rejection has.
 func serveBaseline(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(io.Discard, r.Body)
 	w.Header().Set(headerContentType, jsonType)
@@ -35,9 +35,9 @@ func serveBaseline(w http.ResponseWriter, r *http.Request) {
 
 var baselineBody = strings.Repeat("x", 320)
 
-// benchmarkOverLoopback sends reservations to a handler over real connections, and reports
-// which part of the answers was another than wanted: on a machine that is short
-// of time levels get too old to refuse by, and the shard would be asked.
+// benchmarkOverLoopback sends reserve requests to a handler over real connections, and reports the fraction of
+// responses with an unexpected status. On an overloaded machine, the levels become too stale for a rejection, and
+// the router forwards the request to the shard.
 func benchmarkOverLoopback(b *testing.B, h http.Handler, want int) {
 	server := httptest.NewServer(h)
 	defer server.Close()
@@ -62,8 +62,8 @@ func benchmarkOverLoopback(b *testing.B, h http.Handler, want int) {
 	b.ReportMetric(float64(others.Load())/float64(b.N), "others/op")
 }
 
-// newSoldOutHandler is the selling API over a router whose levels say that "demo" is
-// sold out. No shard can be asked: every answer but a refusal would be a 503.
+// newSoldOutHandler returns the data port's handler for a router whose levels show "demo" as sold out. The shards
+// accept no command, so any request that is not rejected locally gets status 503.
 func newSoldOutHandler(b *testing.B) http.Handler {
 	known := make(chan struct{}, 1)
 	var table *levels.Table
@@ -81,14 +81,13 @@ func newSoldOutHandler(b *testing.B) http.Handler {
 		select {
 		case <-known:
 		case <-time.After(10 * time.Second):
-			b.Fatal("the levels don't come")
+			b.Fatal("the level table did not show the SKU as sold out within 10 seconds")
 		}
 	}
 	return data
 }
 
-// soldOutNode leads all shards, has sold everything, and answers questions for
-// levels only.
+// soldOutNode is a fake node that leads all shards and has no stock left. It serves only level requests.
 type soldOutNode struct{ shardrpc.Node }
 
 const soldOutShards = 16
@@ -110,7 +109,7 @@ func (soldOutNode) Propose(p *shardrpc.Proposal) {
 // Levels implements shardrpc.Node.
 func (n soldOutNode) Levels(context.Context) (shardrpc.LevelStream, error) { return n, nil }
 
-// Poll implements shardrpc.LevelStream. Every shard has traded with every other.
+// Poll implements shardrpc.LevelStream. It reports completed transfers between every pair of shards.
 func (soldOutNode) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc.LevelsReply, error) {
 	reply := shardrpc.LevelsReply{Probe: r.Probe}
 	for shard := range allocator.ShardID(soldOutShards) {

@@ -20,14 +20,14 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// discardResponseWriter is a response writer that keeps nothing.
+// discardResponseWriter is an http.ResponseWriter that discards the response.
 type discardResponseWriter struct{ header http.Header }
 
 func (n *discardResponseWriter) Header() http.Header         { return n.header }
 func (n *discardResponseWriter) Write(b []byte) (int, error) { return len(b), nil }
 func (n *discardResponseWriter) WriteHeader(int)             {}
 
-// instantNode is a node that leads the only shard, and gives every command the same result at once.
+// instantNode is a fake node that leads the only shard, and immediately returns the same result for every command.
 type instantNode struct {
 	shardrpc.Node
 	result []byte
@@ -41,7 +41,7 @@ func (instantNode) Status(context.Context) (shardrpc.Status, error) {
 	return shardrpc.Status{Node: "n1", Shards: []shardrpc.ShardStatus{{Leader: "n1", Ready: true, Term: 1}}}, nil
 }
 
-// newBenchmarkHandler gives the selling API before a node that leads all shards.
+// newBenchmarkHandler returns the data port's handler for a cluster in which the given node leads all shards.
 func newBenchmarkHandler(b *testing.B, node shardrpc.Node, shards int, levels func(*shardrpc.Directory) *levels.Table, control *access.Control) http.Handler {
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: shards})
 	directory.SetMember("n1", node)
@@ -55,7 +55,7 @@ func newBenchmarkHandler(b *testing.B, node shardrpc.Node, shards int, levels fu
 
 func noLevels(*shardrpc.Directory) *levels.Table { return nil }
 
-// benchmarkRequest sends the same request again and again.
+// benchmarkRequest sends the same POST request repeatedly.
 func benchmarkRequest(b *testing.B, data http.Handler, path, text string, headers ...string) {
 	r := newRequest(http.MethodPost, path, text, headers...)
 	body, w := strings.NewReader(""), &discardResponseWriter{header: make(http.Header)}
@@ -83,8 +83,8 @@ func newLoopRequestFunc(data http.Handler, path, text string, headers ...string)
 	}
 }
 
-// BenchmarkHandleReserve runs the whole handler and the router over a shard that answers at once: what a token
-// costs, and what a bad one costs beside a refusal for lack of stock.
+// BenchmarkHandleReserve measures the handler and the router with a shard that responds immediately. It shows the
+// cost of checking a token, and compares an invalid token with a rejection for insufficient stock.
 func BenchmarkHandleReserve(b *testing.B) {
 	secret, hash := access.NewSecret("shop")
 	cluster := &clusterconfig.Cluster{Tokens: []clusterconfig.Token{{Name: "shop", Role: clusterconfig.RoleSell, Hash: hash}}}
@@ -109,7 +109,7 @@ func BenchmarkHandleReserve(b *testing.B) {
 	}
 }
 
-// BenchmarkHandleBatch does the same with batches of 1,000.
+// BenchmarkHandleBatch measures the handler and the router with batches of 1,000 items.
 func BenchmarkHandleBatch(b *testing.B) {
 	data := newBenchmarkHandler(b, instantNode{result: allocator.Result{Reservation: sampleReservation}.AppendTo(nil)}, 1, noLevels, nil)
 	for _, row := range []struct{ name, path, field, item string }{

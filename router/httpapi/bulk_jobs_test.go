@@ -18,14 +18,14 @@ import (
 
 const jobKey = "Idempotency-Key: job"
 
-// keyedJob is the change that a request with jobKey makes.
+// keyedJob identifies the bulk change that a request with jobKey starts.
 var keyedJob = api.BulkResult{ID: "job"}
 
 // wantCounts checks how many SKUs were changed, needed no change and were rejected.
 func (h *harness) wantCounts(what string, got [3]int, changed, same, rejected int) {
 	h.t.Helper()
 	if want := [3]int{changed, same, rejected}; got != want {
-		h.t.Errorf("%s: changed, same and refused are %v, want %v", what, got, want)
+		h.t.Errorf("%s: the changed, unchanged and rejected counts are %v, want %v", what, got, want)
 	}
 }
 
@@ -41,8 +41,8 @@ func (h *harness) wantMug(when string, onHand int64, paused bool, limit int64) {
 	}
 }
 
-// startStalledBulkChange starts a bulk change with jobKey, and freezes it when it sends its nth command of the given kind. The returned
-// function delivers that command and waits for the response.
+// startStalledBulkChange starts a bulk change with jobKey, and freezes it when it sends its nth command of the
+// given kind. The returned function delivers that command and waits for the response.
 func (h *harness) startStalledBulkChange(body string, kind allocator.Kind, nth int) (resume func() *testResponse) {
 	stalled := make(chan struct{})
 	h.shards.Misbehave(func(p *shardrpc.Proposal) fakeshards.Fault {
@@ -65,7 +65,7 @@ func (h *harness) startStalledBulkChange(body string, kind allocator.Kind, nth i
 	}
 }
 
-// The entries of a job for one SKU, in their order.
+// These constants number the entries that a job for one SKU stores.
 const (
 	headerEntry = iota + 1
 	planEntry
@@ -211,7 +211,8 @@ func TestEditDuringBulkChange(t *testing.T) {
 	})
 }
 
-// Only the ledger knows whether a policy change was applied. Other edits can leave any values in the fields.
+// TestEditDuringBulkPolicyChange checks that only the ledger decides whether a policy change was applied, because
+// other edits can leave any values in the fields.
 func TestEditDuringBulkPolicyChange(t *testing.T) {
 	const body = `{"skus":["mug"],"rules":{"max_per_buyer":2,"max_per_reservation":2}}`
 	t.Run("before the command", func(t *testing.T) {

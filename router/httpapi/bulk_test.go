@@ -14,7 +14,7 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// listSKUNames gives the SKUs of all pages of a list, read two at a time.
+// listSKUNames reads all pages of a SKU list, two SKUs at a time, and returns the names separated by spaces.
 func (h *harness) listSKUNames(query string) string {
 	h.t.Helper()
 	var all []string
@@ -26,7 +26,7 @@ func (h *harness) listSKUNames(query string) string {
 		}
 		if page.NextCursor == nil {
 			if *page.Total != len(all) {
-				h.t.Errorf("%s: a total of %d for %v", query, *page.Total, all)
+				h.t.Errorf("%s: the total is %d, want the length of %v", query, *page.Total, all)
 			}
 			return strings.Join(all, " ")
 		}
@@ -45,10 +45,10 @@ func (h *harness) undoBulk(change api.BulkResult) [3]int {
 	return bulkCounts(h.postBulk("/undo", `{"id":"`+change.ID+`"}`))
 }
 
-// bulkCounts is how many SKUs were changed, the same and refused.
+// bulkCounts returns the numbers of changed, unchanged and rejected SKUs.
 func bulkCounts(r api.BulkResult) [3]int { return [3]int{r.Changed, r.Same, r.Refused} }
 
-// newHarnessWithShirts has a diary, and five SKUs that begin with T.
+// newHarnessWithShirts returns a harness with an audit log and five SKUs whose names start with T.
 func newHarnessWithShirts(t *testing.T) (h *harness, flushAuditLog func()) {
 	h = newUpgradedHarness(t)
 	flushAuditLog = h.enableAuditLog()
@@ -62,27 +62,28 @@ T-5,,1,3,,
 	return h, flushAuditLog
 }
 
-// TestSelections: search and filters, over pages and shards.
+// TestSelections covers the search and filter parameters, across pages and shards.
 func TestSelections(t *testing.T) {
 	h, _ := newHarnessWithShirts(t)
 	h.do("POST", "/v1/skus/T-4/pause", "").wantStatus(http.StatusOK)
 	h.sellUnits("T-5", 1, "ann")
 	h.do("PUT", "/v1/skus/kit", `{"components":[{"sku":"T-4","quantity":1}]}`).wantStatus(http.StatusCreated)
 	if got := h.listSKUNames("prefix=kit&filter=sold_out"); got != "" {
-		t.Error("a bundle is sold out because its component is paused")
+		t.Error("a bundle with a paused component is listed as sold out")
 	}
 	for query, want := range map[string]string{
 		"": "T-1-XL T-2-xl T-3 T-4 T-5", "search=-Xl": "T-1-XL T-2-xl", "search=M%C3%9CTZE+t-1": "T-1-XL", "search=%22big": "T-2-xl", "search=name": "",
 		"filter=paused": "T-4", "filter=sold_out": "T-2-xl T-5", "filter=opens": "T-3", "filter=ends": "T-4", "filter=limited,not_sold_out": "T-1-XL", "filter=not_limited,not_opens&search=t": "T-2-xl T-4",
 	} {
 		if got := h.listSKUNames("prefix=T&" + query); got != want {
-			t.Errorf("%s: %s, want %s", query, got, want)
+			t.Errorf("the query %q returned %q, want %q", query, got, want)
 		}
 	}
 	h.do("GET", "/v1/skus?filter=stopped", "").wantProblem(http.StatusBadRequest, problems.Invalid)
 }
 
-// TestBulkRules: one request is one line of the diary, and its undo gives each SKU what it had, unless that was changed since.
+// TestBulkRules checks that a bulk policy change is one audit log entry, and that its undo restores each SKU's
+// previous value unless that field has been edited since.
 func TestBulkRules(t *testing.T) {
 	h, flushAuditLog := newHarnessWithShirts(t)
 	const limit = `{"prefix":"T","rules":{"max_per_buyer":3}`
@@ -91,11 +92,11 @@ func TestBulkRules(t *testing.T) {
 	h.do("POST", "/v1/bulk", `{"search":" ","paused":true}`).wantProblem(http.StatusBadRequest, problems.Invalid)
 	h.do("POST", "/v1/bulk", `{"all":true,"rules":{"sale_starts_at":"2020-01-01T00:00:00Z"}}`).wantProblem(http.StatusBadRequest, problems.Invalid)
 	if r := h.postBulk("?dry_run=1", limit+"}"); r.Total != 5 || h.listSKUNames("prefix=T&filter=limited") != "T-1-XL T-5" {
-		t.Errorf("a look: %+v", r)
+		t.Errorf("the dry run returned %+v, want a total of 5 and no changed SKU", r)
 	}
 	done := h.postBulk("", limit+`,"expect":5}`)
 	if bulkCounts(done) != [3]int{4, 1, 0} || h.listSKUNames("prefix=T&filter=not_limited") != "" {
-		t.Errorf("%+v", done)
+		t.Errorf("the change returned %+v, want 4 changed and 1 unchanged, and a limit on every SKU", done)
 	}
 	h.do("PATCH", "/v1/skus/T-3", `{"max_per_buyer":7}`).wantStatus(http.StatusOK)
 	h.do("PATCH", "/v1/skus/T-4", `{"low_at":1}`).wantStatus(http.StatusOK)
@@ -107,7 +108,7 @@ func TestBulkRules(t *testing.T) {
 	var page api.SKUPage
 	h.do("GET", "/v1/skus?prefix=T", "").decode(&page)
 	if d := page.Data; d[0].MaxPerBuyer != 2 || d[0].Name != "Grüne Mütze" || d[1].MaxPerBuyer != 0 || d[2].MaxPerBuyer != 7 || d[3].MaxPerBuyer != 0 || d[3].LowAt != 1 || d[4].MaxPerBuyer != 3 {
-		t.Errorf("%+v", d)
+		t.Errorf("after the undo, the SKUs are %+v, want their original limits and the later edits", d)
 	}
 	flushAuditLog()
 	var diary api.Notes
@@ -117,18 +118,18 @@ func TestBulkRules(t *testing.T) {
 		lines[n.Operation]++
 	}
 	if got := fmt.Sprint(lines); got != "map[change_skus:1 import_skus:1 patch_sku:2 undo_change:1]" {
-		t.Error(got)
+		t.Errorf("the audit log has %s, want one change, one import, two patches and one undo", got)
 	}
 }
 
-// TestBulkDelta: sent twice they come in once, and an undo takes no unit that a buyer has.
+// TestBulkDelta checks that a retried stock change is applied once, and that its undo removes no sold units.
 func TestBulkDelta(t *testing.T) {
 	h, _ := newHarnessWithShirts(t)
 	const body, key = `{"skus":["T-2-xl","T-4","T-4","none"],"delta":2}`, "Idempotency-Key: truck"
 	h.do("POST", "/v1/bulk", body).wantProblem(http.StatusBadRequest, problems.Invalid)
 	done := h.postBulk("", body, key)
 	if again := h.postBulk("", body, key); bulkCounts(done) != [3]int{2, 0, 1} || bulkCounts(again) != bulkCounts(done) || h.stockLevels("T-4").OnHand != 3 {
-		t.Errorf("%+v, then %+v", done, again)
+		t.Errorf("the change returned %+v and its retry %+v, want 2 changed and 1 rejected in both, and 3 of T-4", done, again)
 	}
 	h.sellUnits("T-2-xl", 1, "ann")
 	for _, want := range [][3]int{{1, 0, 1}, {0, 1, 1}} {
@@ -138,14 +139,14 @@ func TestBulkDelta(t *testing.T) {
 	}
 }
 
-// TestUndoKeepsLaterChanges: a newer pause, a count and a new SKU of the same name stand.
+// TestUndoKeepsLaterChanges checks that an undo does not override a later pause, a later count or a re-created SKU.
 func TestUndoKeepsLaterChanges(t *testing.T) {
 	h, _ := newHarnessWithShirts(t)
 	done := h.postBulk("", `{"skus":["T-3","T-4"],"paused":true}`)
 	h.do("POST", "/v1/skus/T-3/resume", "").wantStatus(http.StatusOK)
 	h.do("POST", "/v1/skus/T-3/pause", "").wantStatus(http.StatusOK)
 	if got := h.undoBulk(done); got != [3]int{1, 0, 1} || h.listSKUNames("filter=paused") != "T-3" {
-		t.Errorf("of a pause: %v", got)
+		t.Errorf("the undo of the pause returned %v, want [1 0 1] and only T-3 paused", got)
 	}
 	done = h.postBulk("", `{"skus":["T-1-XL","T-4","T-5"],"delta":-1}`, "Idempotency-Key: broken")
 	h.shards.Pass(allocator.Millis(h.router.Now().UnixMilli()) - h.shards.Now + 1000)
@@ -154,25 +155,28 @@ func TestUndoKeepsLaterChanges(t *testing.T) {
 	h.do("DELETE", "/v1/skus/T-4", "").wantStatus(http.StatusNoContent)
 	h.createSKU("T-4", 1)
 	if got := h.undoBulk(done); got != [3]int{1, 0, 2} || h.stockLevels("T-1-XL").OnHand != 5 || h.stockLevels("T-4").OnHand != 1 || h.stockLevels("T-5").OnHand != 1 {
-		t.Errorf("of units: %v", got)
+		t.Errorf("the undo of the stock change returned %v, want [1 0 2] and only T-5 reverted", got)
 	}
 }
 
-// TestBulkIdempotencyKey stands for one change, which can be sent again although that has changed the selection.
+// TestBulkIdempotencyKey checks that a key identifies one change, which can be retried although it has altered what
+// its filter matches.
 func TestBulkIdempotencyKey(t *testing.T) {
 	h, _ := newHarnessWithShirts(t)
 	const body, key = `{"prefix":"T","filter":"not_limited","expect":3,"rules":{"max_per_buyer":4}}`, "Idempotency-Key: k"
 	done := h.postBulk("", body, key)
-	h.do("PATCH", "/v1/skus/T-3", `{"max_per_buyer":7}`).wantStatus(http.StatusOK) // which a late message must not take back
+	// The retry must not override this edit.
+	h.do("PATCH", "/v1/skus/T-3", `{"max_per_buyer":7}`).wantStatus(http.StatusOK)
 	if got := bulkCounts(h.postBulk("", body, key)); got != bulkCounts(done) {
-		t.Error(got)
+		t.Errorf("the retry returned %v, want %v", got, bulkCounts(done))
 	}
 	h.do("POST", "/v1/bulk", strings.Replace(body, `"T"`, `"T-"`, 1), key).wantProblem(http.StatusUnprocessableEntity, "idempotency-key-reused")
 	h.undoBulk(done)
 	h.do("POST", "/v1/bulk", body, key).wantProblem(http.StatusUnprocessableEntity, "idempotency-key-reused")
 }
 
-// TestBulkChangeContinuesAfterDisconnect pauses several rounds of SKUs for somebody who has left. Its undo leaves paused what was so before.
+// TestBulkChangeContinuesAfterDisconnect pauses several rounds of SKUs for a client that has disconnected. The undo
+// must leave a SKU paused if it was paused before.
 func TestBulkChangeContinuesAfterDisconnect(t *testing.T) {
 	h, _ := newHarnessWithShirts(t)
 	file := "sku,qty\n"
@@ -186,18 +190,18 @@ func TestBulkChangeContinuesAfterDisconnect(t *testing.T) {
 	lines := bytes.Fields(h.send(newRequest("POST", "/v1/bulk", `{"prefix":"T","paused":true}`, "Accept: "+ndjsonType).WithContext(gone)).body)
 	var done api.BulkResult
 	if err := json.Unmarshal(lines[len(lines)-1], &done); err != nil || len(lines) < 3 || !done.Done || h.listSKUNames("prefix=T&filter=not_paused") != "" {
-		t.Fatalf("%s: %v", lines, err)
+		t.Fatalf("got the lines %s and error %v, want at least 3 lines, a finished result and all SKUs paused", lines, err)
 	}
 	if got := h.undoBulk(done); got != [3]int{1204, 0, 0} || h.listSKUNames("filter=paused") != "T-4" {
-		t.Error(got)
+		t.Errorf("the undo returned %v, want [1204 0 0] and only T-4 paused", got)
 	}
 	h.postBulk("", `{"search":"xl","without":["T-2-xl"],"paused":true,"expect":1}`)
 	if h.undoBulk(done); h.listSKUNames("filter=paused") != "T-1-XL T-4" {
-		t.Error("a repeated undo has lifted a newer pause")
+		t.Error("a repeated undo has reverted a later pause")
 	}
 }
 
-// TestStockRoleCannotPauseInBulk: it may tell what has left, and nothing else.
+// TestStockRoleCannotPauseInBulk checks that the stock role, which may report shipments in bulk, cannot pause SKUs.
 func TestStockRoleCannotPauseInBulk(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
 	for _, from := range testTokens {
@@ -206,53 +210,55 @@ func TestStockRoleCannotPauseInBulk(t *testing.T) {
 			return
 		}
 	}
-	t.Error("no sender has that role")
+	t.Error("no test token has the stock role")
 }
 
-// TestUndoWithRestrictedToken: a token takes back only what concerns its own SKUs.
+// TestUndoWithRestrictedToken checks that a token can undo only changes to the SKUs that its prefix covers.
 func TestUndoWithRestrictedToken(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
 	h.upgrade()
 	undo := `{"id":"` + h.postBulk("", `{"skus":["demo"],"paused":true}`, headers["own"]).ID + `"}`
 	h.do("POST", "/v1/bulk/undo", undo, headers["other"]).wantProblem(http.StatusForbidden, problems.Forbidden)
 	if got := bulkCounts(h.postBulk("/undo", undo, headers["own"])); got != [3]int{1, 0, 0} {
-		t.Error(got)
+		t.Errorf("the undo returned %v, want [1 0 0]", got)
 	}
 }
 
-// TestStopSales: it holds for every SKU when it is answered, also for a new one, and resuming leaves pauses as they are.
+// TestStopSales checks that a stop applies to every SKU by the time of the response, and to SKUs that are created
+// later. Resuming sales must leave paused SKUs paused.
 func TestStopSales(t *testing.T) {
 	h, _ := newHarnessWithShirts(t)
 	h.do("POST", "/v1/skus/T-4/pause", "").wantStatus(http.StatusOK)
 	var s api.Sales
 	if h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK).decode(&s); !s.Stopped || s.EffectiveAt == 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("stop-sales returned %+v, want stopped with an effective time", s)
 	}
 	h.createSKU("new", 5)
-	for i := range 8 { // at each shard
+	for i := range 8 { // Different keys reach different shards.
 		h.do("POST", "/v1/reservations", `{"sku":"new","quantity":1}`, fmt.Sprint("Idempotency-Key: k", i)).wantProblem(http.StatusConflict, "sku-paused")
 	}
 	var a api.Availability
 	var c api.Cluster
 	h.do("GET", "/v1/skus/T-5/availability", "").decode(&a)
 	if h.do("GET", "/v1/cluster", "").decode(&c); a.Status != api.SalePaused || a.Available != 0 || c.SalesStopped == nil {
-		t.Errorf("%+v, %+v", a, c.SalesStopped)
+		t.Errorf("got availability %+v and sales_stopped %+v, want a paused SKU with 0 available in a stopped cluster", a, c.SalesStopped)
 	}
 	h.do("POST", "/v1/cluster/resume-sales", "").wantStatus(http.StatusOK)
 	h.sellUnits("new", 5, "ann")
 	h.do("POST", "/v1/reservations", `{"sku":"T-4","quantity":1}`).wantProblem(http.StatusConflict, "sku-paused")
 }
 
-// TestStopBeforeUpgrade: a cluster that may have older nodes pauses each SKU, and says so.
+// TestStopBeforeUpgrade checks that a cluster with an older format stops sales by pausing each SKU, and reports
+// that in the response.
 func TestStopBeforeUpgrade(t *testing.T) {
 	h := newHarness(t)
 	h.enableAuditLog()
 	var s api.Sales
 	if h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK).decode(&s); s.BySKU == nil || h.listSKUNames("filter=not_paused") != "" {
-		t.Fatalf("%+v", s)
+		t.Fatalf("stop-sales returned %+v, want a bulk result and all SKUs paused", s)
 	}
 	h.do("POST", "/v1/cluster/resume-sales", "").wantProblem(http.StatusConflict, problems.ChangeRefused)
 	if h.undoBulk(*s.BySKU); h.listSKUNames("filter=paused") != "" {
-		t.Error("some are still paused")
+		t.Error("some SKUs are still paused after the undo")
 	}
 }

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestRestrictedTokenCannotUseOtherComponents: who may sell some SKUs only can't sell others as parts of these.
+// TestRestrictedTokenCannotUseOtherComponents checks that a token with a SKU prefix cannot use a bundle to reserve
+// SKUs outside that prefix.
 func TestRestrictedTokenCannotUseOtherComponents(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
 	for _, method := range []string{"PUT", "PATCH"} {
@@ -23,14 +24,14 @@ func TestRestrictedTokenCannotUseOtherComponents(t *testing.T) {
 		h.do("POST", path, body, headers["other"], "Idempotency-Key: k").wantProblem(http.StatusForbidden, "forbidden")
 	}
 	if a := h.do("POST", "/v1/reservations/batch", `{"reservations":[{"sku":"x:set","quantity":1}]}`, headers["other"]); !strings.Contains(string(a.body), "forbidden") {
-		t.Errorf("in a batch: %s", a.body)
+		t.Errorf("the batch returned %s, want a forbidden item", a.body)
 	}
 	if held := h.shards.Reserved("demo"); held != 0 {
-		t.Errorf("%d of another's SKU are held", held)
+		t.Errorf("%d units of a SKU outside the prefix are reserved, want 0", held)
 	}
 }
 
-// TestComponentCannotBeDeletedWhileInBundle deletes a component when no other SKU consists of it any more.
+// TestComponentCannotBeDeletedWhileInBundle checks that a SKU can be deleted only when no bundle contains it.
 func TestComponentCannotBeDeletedWhileInBundle(t *testing.T) {
 	h := newUpgradedHarness(t)
 	for _, sku := range []string{"lamp", "bulb"} {
@@ -39,7 +40,7 @@ func TestComponentCannotBeDeletedWhileInBundle(t *testing.T) {
 	}
 	h.do("PUT", "/v1/skus/set", `{"components":[{"sku":"lamp","quantity":1},{"sku":"bulb","quantity":2}]}`).wantStatus(http.StatusCreated)
 	if p := h.do("DELETE", "/v1/skus/bulb", "").wantProblem(http.StatusConflict, "sku-is-component"); !strings.Contains(p.Detail, "SKU set") {
-		t.Error(p.Detail)
+		t.Errorf("the detail is %q, want it to name the bundle", p.Detail)
 	}
 	h.do("PATCH", "/v1/skus/set", `{"components":[{"sku":"lamp","quantity":1}]}`).wantStatus(http.StatusOK)
 	h.do("DELETE", "/v1/skus/bulb", "").wantStatus(http.StatusNoContent)
@@ -48,7 +49,7 @@ func TestComponentCannotBeDeletedWhileInBundle(t *testing.T) {
 	h.do("DELETE", "/v1/skus/lamp", "").wantStatus(http.StatusNoContent)
 }
 
-// TestBundles sells a SKU with components: answers have what is held.
+// TestBundles reserves a bundle, and checks that the responses list its components.
 func TestBundles(t *testing.T) {
 	h := newUpgradedHarness(t)
 	h.do("PUT", "/v1/skus/lamp", `{"on_hand":9}`).wantStatus(http.StatusCreated)
@@ -65,12 +66,12 @@ func TestBundles(t *testing.T) {
 			headers = nil
 		}
 		if a := h.do("POST", step.path, step.body, headers...); !strings.Contains(string(a.body), held) {
-			t.Errorf("%s %s: %s", step.path, step.body, a.body)
+			t.Errorf("POST %s %s returned %s, want it to contain %s", step.path, step.body, a.body, held)
 		}
 	}
 	if a := h.do("GET", "/v1/skus/bundle", "").wantStatus(http.StatusOK); !strings.Contains(string(a.body), `"available":2,`) ||
 		!strings.Contains(string(a.body), `"components":[{"sku":"lamp","quantity":2}],"metadata":{"a":1}`) {
-		t.Errorf("the SKU: %s", a.body)
+		t.Errorf("the bundle is %s, want 2 available, with its components and metadata", a.body)
 	}
 	h.do("PATCH", "/v1/skus/bundle", `{"components":[{"sku":"lamp","quantity":1}]}`).wantStatus(http.StatusOK)
 	for _, no := range []string{`{"max_per_buyer":1}`, `{"default_ttl_seconds":60}`, `{"late_confirm":"reject"}`, `{"watch":true}`} {
@@ -80,6 +81,6 @@ func TestBundles(t *testing.T) {
 	h.do("PATCH", "/v1/skus/bundle", `{"components":[]}`).wantStatus(http.StatusConflict)
 	h.do("POST", "/v1/skus/bundle/restock", `{"quantity":1}`, "Idempotency-Key: k").wantStatus(http.StatusConflict)
 	if a := h.do("GET", "/v1/skus/bundle/availability", "").wantStatus(http.StatusOK); !strings.Contains(string(a.body), `"available":5,`) {
-		t.Errorf("its availability: %s", a.body)
+		t.Errorf("the bundle's availability is %s, want 5 available", a.body)
 	}
 }

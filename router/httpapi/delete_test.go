@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestRecreatedSKUInheritsNothing makes a SKU anew: it inherits no returns, keys, versions or limits of the old one.
+// TestRecreatedSKUInheritsNothing deletes a SKU and creates it again. Returns, idempotency keys, versions and
+// per-buyer counts of the old SKU must not affect the new one.
 func TestRecreatedSKUInheritsNothing(t *testing.T) {
 	h := newUpgradedHarness(t)
 	at := h.sellUnits("mug", 4, "ann")
@@ -15,7 +16,7 @@ func TestRecreatedSKUInheritsNothing(t *testing.T) {
 	h.do("DELETE", "/v1/skus/mug", "").wantProblem(http.StatusConflict, "sku-on-sale")
 	h.do("POST", "/v1/skus/mug/pause", "").wantStatus(http.StatusOK)
 	if p := h.do("DELETE", "/v1/skus/mug", "").wantProblem(http.StatusConflict, "below-reserved"); !strings.HasPrefix(p.Detail, "Cannot delete SKU mug: it still has reserved or committed units (1)") {
-		t.Error(p.Detail)
+		t.Errorf("the detail is %q, want it to report 1 reserved or committed unit", p.Detail)
 	}
 	h.do("POST", "/v1/reservations/"+held+"/cancel", "").wantReservation(http.StatusOK)
 	etag := h.do("GET", "/v1/skus/mug", "").wantStatus(http.StatusOK).Header.Get("ETag")
@@ -29,17 +30,17 @@ func TestRecreatedSKUInheritsNothing(t *testing.T) {
 	h.do("PATCH", "/v1/skus/mug", `{"max_per_buyer":4}`).wantStatus(http.StatusOK)
 	h.do("POST", at+"/return", "").wantReservation(http.StatusOK)
 	if s := h.stockLevels("mug"); s.OnHand != 20 || s.Available != 20 {
-		t.Errorf("a return of the old SKU: %+v", s)
+		t.Errorf("after a return of the deleted SKU: got %+v, want 20 on hand and 20 available", s)
 	}
 	h.do("POST", "/v1/skus/mug/restock", `{"quantity":5}`, "Idempotency-Key: truck").wantStatus(http.StatusOK)
 	h.sellUnits("mug", 4, "ann")
 	if s := h.stockLevels("mug"); s.OnHand != 25 || s.Available != 21 {
-		t.Errorf("restocked and sold: %+v", s)
+		t.Errorf("after a restock and a sale: got %+v, want 25 on hand and 21 available", s)
 	}
 }
 
-// A paid pre-order prevents the deletion of its SKU, although no shipment of the SKU was ever reported. Once it is
-// canceled entirely, it was never ready to ship.
+// TestDeleteWithPreorder checks that a confirmed pre-order prevents the deletion of its SKU, although no shipment
+// of the SKU was ever reported. A pre-order that is returned entirely must not count as ready to ship.
 func TestDeleteWithPreorder(t *testing.T) {
 	h := newUpgradedHarness(t)
 	h.do("PUT", "/v1/skus/lamp", `{"on_hand":0,"backorder_limit":9}`).wantStatus(http.StatusCreated)

@@ -12,14 +12,13 @@ import (
 	"stockade/router/api"
 )
 
-// sampleReservation is one that has just been made.
+// sampleReservation is a newly created reservation.
 var sampleReservation = allocator.Reservation{
 	ID: allocator.ReservationID{Shard: 3, Seq: 77}, Status: allocator.StatusReserved,
 	Lines: []allocator.Line{{SKU: "demo", Quantity: 1}}, Created: 1, Expires: fakeNow,
 }
 
-// TestAppendReservation: what is written by hand is what the json package makes of the type of
-// package api, whatever the reservation.
+// TestAppendReservation checks for random reservations that the handwritten encoder matches the json package.
 func TestAppendReservation(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := rapid.Make[allocator.Reservation]().Draw(t, "reservation")
@@ -33,7 +32,7 @@ func TestAppendReservation(t *testing.T) {
 	})
 }
 
-// TestAppendProblem: the same for problems.
+// TestAppendProblem checks for random problems that the handwritten encoder matches the json package.
 func TestAppendProblem(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := rapid.Make[api.Problem]().Draw(t, "problem")
@@ -41,7 +40,7 @@ func TestAppendProblem(t *testing.T) {
 	})
 }
 
-// checkMatchesJSONPackage compares with what the json package writes.
+// checkMatchesJSONPackage fails unless got equals the json package's encoding of document.
 func checkMatchesJSONPackage[T any](t *rapid.T, got []byte, document T) {
 	want, err := json.Marshal(&document)
 	if err != nil || string(got) != string(want) {
@@ -49,7 +48,7 @@ func checkMatchesJSONPackage[T any](t *rapid.T, got []byte, document T) {
 	}
 }
 
-// TestAppendLateReturn: a reservation without a time is what is left of one.
+// TestAppendLateReturn checks that a purged reservation, which has no times, is encoded as an api.LateReturn.
 func TestAppendLateReturn(t *testing.T) {
 	r := allocator.Reservation{ID: sampleReservation.ID, Status: allocator.StatusConfirmed}
 	want, err := json.Marshal(api.LateReturn{ID: testIDCodec.Format(r.ID), Status: api.StatusConfirmed, Lines: []api.Line{}})
@@ -61,15 +60,23 @@ func TestAppendLateReturn(t *testing.T) {
 	}
 }
 
-// TestAPIReservationHasAllFields: a reservation that has everything shows all its fields.
+// TestAPIReservationHasAllFields checks that router.Document can fill every field of api.Reservation.
 func TestAPIReservationHasAllFields(t *testing.T) {
 	full := sampleReservation
-	full.BuyerID, full.Reference, full.Ended, full.Place, full.Revision, full.StatusNow = "b", "r", fakeNow, 1, 2, allocator.StatusExpired
-	full.Shipped, full.Returned, full.Backordered, full.Ready = full.Lines, full.Lines, full.Lines, fakeNow
+	full.BuyerID = "b"
+	full.Reference = "r"
+	full.Ended = fakeNow
+	full.Place = 1
+	full.Revision = 2
+	full.StatusNow = allocator.StatusExpired
+	full.Shipped = full.Lines
+	full.Returned = full.Lines
+	full.Backordered = full.Lines
+	full.Ready = fakeNow
 	document := reflect.ValueOf(router.Document(testIDCodec, &full))
 	for i := range document.NumField() {
 		if document.Field(i).IsZero() {
-			t.Errorf("%s is not shown", document.Type().Field(i).Name)
+			t.Errorf("field %s is zero, want a value", document.Type().Field(i).Name)
 		}
 	}
 }

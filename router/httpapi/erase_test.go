@@ -8,7 +8,8 @@ import (
 	"stockade/router/api"
 )
 
-// TestEraseBuyer: what a buyer has bought stays sold, and nothing names him any more.
+// TestEraseBuyer checks that an erasure removes the buyer ID from all reservations, and that the buyer's purchases
+// stay sold.
 func TestEraseBuyer(t *testing.T) {
 	h := newUpgradedHarness(t)
 	after := h.currentEventCursor()
@@ -16,19 +17,19 @@ func TestEraseBuyer(t *testing.T) {
 	held := h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":1,"buyer_id":"ann"}`).wantReservation(http.StatusCreated).ID
 	h.do("POST", "/v1/buyers/erase", `{"buyer_id":"ann"}`).wantProblem(http.StatusConflict, "buyer-has-reservations")
 	if h.do("GET", sold, "").wantReservation(http.StatusOK).BuyerID != "ann" {
-		t.Error("refused, but erased")
+		t.Error("the erasure was rejected, but the buyer ID was removed")
 	}
 	h.do("POST", "/v1/reservations/"+held+"/cancel", "").wantReservation(http.StatusOK)
 	var done api.ErasedBuyer
 	if h.do("POST", "/v1/buyers/erase", `{"buyer_id":"ann"}`).wantStatus(http.StatusOK).decode(&done); done.Erased != 2 {
-		t.Errorf("erased: %+v", done)
+		t.Errorf("the erasure returned %+v, want 2 erased reservations", done)
 	}
 	var page api.ReservationPage
 	if h.do("GET", "/v1/reservations?buyer=ann", "").wantStatus(http.StatusOK).decode(&page); len(page.Data) > 0 {
-		t.Errorf("she is found: %+v", page)
+		t.Errorf("a search for the erased buyer returned %+v, want nothing", page)
 	}
 	if r := h.do("POST", sold+"/return", "").wantReservation(http.StatusOK); r.BuyerID != "" || r.Returned[0].Quantity != 2 {
-		t.Errorf("returned: %+v", r)
+		t.Errorf("the return responded with %+v, want 2 returned units and no buyer ID", r)
 	}
 	eventCount := 0
 	for _, e := range h.eventsAfter(after) {
@@ -37,10 +38,10 @@ func TestEraseBuyer(t *testing.T) {
 		}
 	}
 	if eventCount == 0 {
-		t.Error("no event tells of it")
+		t.Error("got no event for the erasure, want at least one")
 	}
 	first := h.do("GET", "/v1/events?after="+after, "", "User-Agent: Go-http-client/1.1").wantStatus(http.StatusOK)
 	if text := string(first.body); strings.Contains(text, string(api.EventBuyerErased)) || !strings.Contains(text, string(api.EventReturned)) {
-		t.Errorf("the first client gets %s", text)
+		t.Errorf("the first release's Go client received %s, want the return but not the erasure", text)
 	}
 }

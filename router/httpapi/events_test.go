@@ -14,7 +14,7 @@ import (
 	"stockade/router/api"
 )
 
-// currentEventCursor is where the stream of events is now.
+// currentEventCursor returns the cursor of the current end of the event stream.
 func (h *harness) currentEventCursor() (cursor string) {
 	_ = h.router.Events(h.t.Context(), "", func(now *router.EventCursor, _ []*router.EventPage) error {
 		text, _ := now.AppendText(nil)
@@ -24,7 +24,7 @@ func (h *harness) currentEventCursor() (cursor string) {
 	return cursor
 }
 
-// eventsAfter reads what has happened since a cursor.
+// eventsAfter returns the events after a cursor.
 func (h *harness) eventsAfter(after string) (all []api.Event) {
 	h.t.Helper()
 	for line := range bytes.Lines(h.do("GET", "/v1/events?after="+after, "").wantStatus(http.StatusOK).body) {
@@ -37,7 +37,8 @@ func (h *harness) eventsAfter(after string) (all []api.Event) {
 	return all
 }
 
-// TestEventFormatsAndFilters covers both formats, and who gets which events. The harness holds each line against the document.
+// TestEventFormatsAndFilters covers NDJSON and server-sent events, and the filtering by SKU and by token. The
+// harness checks each line against the OpenAPI document.
 func TestEventFormatsAndFilters(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
 	read := func(query, who string) string {
@@ -46,7 +47,7 @@ func TestEventFormatsAndFilters(t *testing.T) {
 		for line := range bytes.Lines(h.do("GET", "/v1/events"+query, "", headers[who]).wantStatus(http.StatusOK).body) {
 			var e api.Event
 			if err := json.Unmarshal(line, &e); err != nil || e.Cursor == "" {
-				t.Fatalf("%v: %s", err, line)
+				t.Fatalf("got error %v for the line %s, want an event with a cursor", err, line)
 			}
 			if e.ID != "" {
 				types = append(types, string(e.Type))
@@ -65,32 +66,32 @@ func TestEventFormatsAndFilters(t *testing.T) {
 		{"&sku=mug", "own", ""},
 	} {
 		if types := read("?after="+cursor+row.query, row.who); types != row.want {
-			t.Errorf("%s with %s: %s, not %s", row.query, row.who, types, row.want)
+			t.Errorf("query %q with token %s returned the events %q, want %q", row.query, row.who, types, row.want)
 		}
 	}
 	if got := read("?after=0", "boss"); !strings.Contains(got, "sku.present") {
-		t.Errorf("from the beginning: %s", got)
+		t.Errorf("after=0 returned the events %q, want a snapshot with sku.present", got)
 	}
 	a := h.do("GET", "/v1/events?sku=mug&after="+cursor, "", headers["boss"], "Accept: text/event-stream").wantStatus(http.StatusOK)
 	first, _, _ := strings.Cut(string(a.body), "\n\n")
 	if fields := strings.Split(first, "\n"); len(fields) != 3 || !strings.HasPrefix(fields[0], "id: ") || fields[1] != "event: sku.restocked" || !strings.HasPrefix(fields[2], fmt.Sprintf(`data: {"id":"%08x-`, crc32.ChecksumIEEE([]byte("c-1")))) {
-		t.Errorf("server-sent events: %s", a.body)
+		t.Errorf("the server-sent events are %s, want id, event and data fields for the restock", a.body)
 	}
 	p := h.do("GET", "/v1/events?after=x", "", headers["boss"]).wantProblem(http.StatusBadRequest, "invalid-request")
 	if p.Detail != "The parameter after must be the cursor of an earlier event, or 0." {
-		t.Errorf("%+v", p)
+		t.Errorf("an invalid cursor returned %+v, want an error about the parameter after", p)
 	}
 }
 
-// TestEventSourceReceivesProblemsInStream: a browser's EventSource gives up after any status but 200, so it is told in the
-// stream what passes. All others see the status, as they always did.
+// TestEventSourceReceivesProblemsInStream checks that a browser's EventSource receives a recoverable error as an
+// event, because it does not reconnect after any status but 200. All other clients get the error's HTTP status.
 func TestEventSourceReceivesProblemsInStream(t *testing.T) {
 	h := newHarness(t)
-	const gone = "/v1/events?after=AQAAAAA" // of another cluster
+	const gone = "/v1/events?after=AQAAAAA" // This cursor belongs to another cluster.
 	inPage := []string{"Accept: text/event-stream", "Sec-Fetch-Mode: cors", "Cache-Control: no-cache"}
 	a := h.do("GET", gone, "", inPage...).wantStatus(http.StatusOK)
 	if text := string(a.body); !strings.HasPrefix(text, "id: 0\nevent: problem\ndata: {") || !strings.Contains(text, `"code":"events-compacted"`) || !strings.HasSuffix(text, "}\n\n") {
-		t.Errorf("the stream is %q", text)
+		t.Errorf("the stream is %q, want an events-compacted problem event with id 0", text)
 	}
 	h.do("GET", gone, "", inPage[:2]...).wantProblem(http.StatusGone, "events-compacted")
 	h.do("GET", gone, "", inPage[0], inPage[2]).wantProblem(http.StatusGone, "events-compacted")

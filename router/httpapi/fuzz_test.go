@@ -9,12 +9,12 @@ import (
 	"stockade/internal/testutil/fuzzing"
 )
 
-// The most that a handler may take, with its answer and what it logs: up to 41 KiB were
-// measured, nearly all of it whatever the request.
+// These constants limit the memory for handling a request, including its response and its log lines. The measured
+// maximum was 41 KiB, nearly all of it independent of the request.
 const handlerAllocPerByte, handlerAllocBase = 64, 1 << 20
 
-// FuzzTarget sends requests with whatever path, query and headers. Each answer is one
-// that the OpenAPI document has for its operation, and none is a fault of the server's.
+// FuzzTarget sends requests with arbitrary paths, queries and headers. Every response must match the OpenAPI
+// document, and none may be a server error.
 func FuzzTarget(f *testing.F) {
 	for _, seed := range [][2]string{
 		{"GET", "/v1/skus?prefix=d&limit=5&cursor=MWE&with=available"},
@@ -36,7 +36,7 @@ func FuzzTarget(f *testing.F) {
 	f.Fuzz(func(t *testing.T, method, target, key, timeout, match string) {
 		u, err := url.ParseRequestURI(target)
 		if err != nil {
-			return // net/http answers it
+			return // net/http rejects such a request itself.
 		}
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		r.Method, r.URL, r.RequestURI = method, u, target
@@ -53,7 +53,7 @@ func FuzzTarget(f *testing.F) {
 		a := &testResponse{Response: rec.Result(), t: t, body: rec.Body.Bytes()}
 		checkAgainstOpenAPI(t, r, a)
 		if a.StatusCode >= http.StatusInternalServerError {
-			t.Errorf("%s %s: %d %s", method, target, a.StatusCode, a.body)
+			t.Errorf("%s %s returned status %d, want less than 500: %s", method, target, a.StatusCode, a.body)
 		}
 	})
 }

@@ -34,8 +34,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// harness is both handlers over a cluster in memory, which has 1,000 units of the SKU demo and 10 of mug. Every
-// answer that it fetches is held against the OpenAPI document.
+// harness runs the handlers of both ports on an in-memory cluster, which starts with 1,000 units of the SKU demo
+// and 10 of mug. It checks every response against the OpenAPI document.
 type harness struct {
 	t       testing.TB
 	shards  *fakeshards.Cluster
@@ -47,13 +47,13 @@ type harness struct {
 	reg     *prometheus.Registry
 	log     *bytes.Buffer
 
-	injectedErr error         // what operations end with, before they begin
-	injectPanic bool          // they panic
-	lastTimeout time.Duration // left of the last operation's deadline
+	injectedErr error         // If injectedErr is set, handlers return it without running.
+	injectPanic bool          // If injectPanic is set, handlers panic without running.
+	lastTimeout time.Duration // The time that the last handler had until its deadline, or 0.
 }
 
-// useEventLoops has requests served as event loops do it, by ServeAsync. TestMain runs all tests in
-// both ways.
+// useEventLoops makes the harness serve requests through ServeAsync, as event loops do. TestMain runs all tests
+// once in each mode.
 var useEventLoops bool
 
 func TestMain(m *testing.M) {
@@ -67,7 +67,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// serveInCurrentMode answers a request in the way that is being tested.
+// serveInCurrentMode serves a request through ServeAsync or ServeHTTP, depending on useEventLoops.
 func serveInCurrentMode(h http.Handler, w http.ResponseWriter, r *http.Request) {
 	if async, ok := h.(eventloop.Handler); !ok || !useEventLoops || !serveOnLoop(async, w, r) {
 		h.ServeHTTP(w, r)
@@ -107,8 +107,8 @@ func serveOnLoop(h eventloop.Handler, w http.ResponseWriter, r *http.Request) bo
 	return true
 }
 
-// testIDCodec is the mark of the harness's cluster, whose hash secret is empty, so that an id that is written or
-// read without it is not found.
+// testIDCodec formats and parses the reservation IDs of the harness's cluster, whose hash secret is empty. An ID
+// that is formatted or parsed without it does not match any reservation.
 var testIDCodec = router.New(router.Config{Members: newFakeMembers()}).IDs()
 
 // fakeNow is the log time of the harness's cluster.
@@ -142,7 +142,7 @@ func newHarness(t testing.TB) *harness {
 	return h
 }
 
-// createSKU creates a SKU.
+// createSKU creates a SKU directly through the router.
 func (h *harness) createSKU(sku string, units int64) {
 	req := &router.PutSKURequest{SKU: sku}
 	req.OnHand = &units
@@ -151,7 +151,7 @@ func (h *harness) createSKU(sku string, units int64) {
 	}
 }
 
-// interceptHandler lets a test see and fail an operation.
+// interceptHandler wraps an endpoint's handler, to record its deadline and to inject errors and panics.
 func (h *harness) interceptHandler(r *endpoint) {
 	handle := r.handle
 	if handle == nil {
@@ -172,14 +172,14 @@ func (h *harness) interceptHandler(r *endpoint) {
 	}
 }
 
-// lastCommand is the last command that a shard has applied.
+// lastCommand returns the last command that any shard has applied.
 func (h *harness) lastCommand() allocator.Command {
 	h.shards.Mu.Lock()
 	defer h.shards.Mu.Unlock()
 	return h.shards.Seen[len(h.shards.Seen)-1]
 }
 
-// shardRequestCount counts what the shards were asked for.
+// shardRequestCount returns the number of commands and reads that the shards have received.
 func (h *harness) shardRequestCount() int {
 	n := h.shards.Commands()
 	h.shards.Mu.Lock()
@@ -187,7 +187,7 @@ func (h *harness) shardRequestCount() int {
 	return n + h.shards.Reads
 }
 
-// fakeMembers are a cluster whose nodes are all there.
+// fakeMembers holds a cluster configuration in memory, and applies changes to it immediately.
 type fakeMembers struct {
 	mu      sync.Mutex
 	cluster *clusterconfig.Cluster
@@ -220,7 +220,7 @@ func (m *fakeMembers) Change(_ context.Context, change clusterconfig.Change) (*c
 	return next, err
 }
 
-// fakeHealth answers the probes as a test says.
+// fakeHealth implements Health with values that a test sets.
 type fakeHealth struct {
 	live    error
 	started bool
@@ -247,14 +247,15 @@ func (h *harness) Restore(_ context.Context, r io.Reader) (api.Restored, error) 
 	return api.Restored{ClusterID: "c-1", TakenAt: 1, RestoredAt: 2, OnHand: int64(len(content))}, err
 }
 
-// testResponse is an HTTP answer with its body read.
+// testResponse is an HTTP response whose body has been read.
 type testResponse struct {
 	*http.Response
 	t    testing.TB
 	body []byte
 }
 
-// newRequest makes a request whose body goes as JSON unless a header says otherwise. Headers are "Name: value".
+// newRequest creates a request. Each header has the form "Name: value". The body's type is JSON unless a header
+// sets another.
 func newRequest(method, target, body string, headers ...string) *http.Request {
 	r := httptest.NewRequest(method, target, strings.NewReader(body))
 	if body != "" {
@@ -270,13 +271,13 @@ func newRequest(method, target, body string, headers ...string) *http.Request {
 	return r
 }
 
-// do sends a request to the port that has the path.
+// do sends a request to the port that serves its path.
 func (h *harness) do(method, target, body string, headers ...string) *testResponse {
 	h.t.Helper()
 	return h.send(newRequest(method, target, body, headers...))
 }
 
-// send serves a request and checks the answer against the OpenAPI document.
+// send serves a request, and checks the response against the OpenAPI document.
 func (h *harness) send(r *http.Request) *testResponse {
 	h.t.Helper()
 	handler := h.admin
@@ -287,7 +288,7 @@ func (h *harness) send(r *http.Request) *testResponse {
 	ctx, leave := context.WithCancel(r.Context())
 	defer leave()
 	if strings.HasPrefix(r.URL.Path, "/debug/pprof/") {
-		leave() // a profile takes until its client has left
+		leave() // A profile runs until its client disconnects.
 	}
 	serveInCurrentMode(handler, &disconnectingRecorder{rec, leave}, r.WithContext(ctx))
 	a := &testResponse{Response: rec.Result(), t: h.t, body: rec.Body.Bytes()}
@@ -295,7 +296,7 @@ func (h *harness) send(r *http.Request) *testResponse {
 	return a
 }
 
-// disconnectingRecorder is a client that leaves a stream after the first part.
+// disconnectingRecorder is a response recorder that disconnects after the first flush of a stream.
 type disconnectingRecorder struct {
 	*httptest.ResponseRecorder
 	disconnect func()
@@ -313,7 +314,7 @@ func isForDataPort(r *http.Request) bool {
 		strings.HasSuffix(path, "/availability") || strings.HasSuffix(path, "/admission")
 }
 
-// wantStatus checks the status.
+// wantStatus fails the test unless the response has the given status.
 func (a *testResponse) wantStatus(status int) *testResponse {
 	a.t.Helper()
 	if a.StatusCode != status {
@@ -322,33 +323,33 @@ func (a *testResponse) wantStatus(status int) *testResponse {
 	return a
 }
 
-// decode reads the body strictly into v.
+// decode decodes the body into v, and fails the test if it has unknown fields.
 func (a *testResponse) decode(v any) {
 	a.t.Helper()
 	d := json.NewDecoder(bytes.NewReader(a.body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		a.t.Fatalf("decode %s: %v", a.body, err)
+		a.t.Fatalf("cannot decode the response %s: %v", a.body, err)
 	}
 }
 
-// wantProblem reads a problem and checks its code.
+// wantProblem checks that the response is a well-formed problem with the given status and code, and returns it.
 func (a *testResponse) wantProblem(status int, code string) (p api.Problem) {
 	a.t.Helper()
 	a.wantStatus(status).decode(&p)
 	if a.Header.Get(headerContentType) != api.ProblemType {
-		a.t.Errorf("Content-Type %q", a.Header.Get(headerContentType))
+		a.t.Errorf("Content-Type is %q, want %q", a.Header.Get(headerContentType), api.ProblemType)
 	}
 	if p.Code != code || p.Status != status || p.Type != "/problems/"+code {
 		a.t.Fatalf("code %q, status %d, type %q; want %q, %d: %s", p.Code, p.Status, p.Type, code, status, a.body)
 	}
 	if p.Title == "" || !strings.HasSuffix(p.Detail, ".") {
-		a.t.Errorf("a problem needs a title and sentences: %q, %q", p.Title, p.Detail)
+		a.t.Errorf("got title %q and detail %q, want a title and a detail that ends with a period", p.Title, p.Detail)
 	}
 	return p
 }
 
-// wantReservation reads a reservation.
+// wantReservation checks the status, and returns the reservation in the body.
 func (a *testResponse) wantReservation(status int) (r api.Reservation) {
 	a.t.Helper()
 	a.wantStatus(status).decode(&r)

@@ -16,18 +16,20 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// TestReservationOutcomeCounters: what the sender did wrong is no failure of the cluster.
+// TestReservationOutcomeCounters checks that a client's own mistake, such as exceeding its rate limit, does not
+// count as a failure of the cluster.
 func TestReservationOutcomeCounters(t *testing.T) {
 	m := NewMetrics(prometheus.NewRegistry())
 	for _, code := range []string{codeOK, allocator.CodeInsufficientStock.String(), problems.RateLimited, problems.Overloaded} {
 		m.countBatchItems(opReserveBatch, code, 2)
 	}
 	if got, want := m.Reservations(), (console.Outcomes{Reserved: 2, SoldOut: 2, Refused: 2, Failed: 2}); got != want {
-		t.Errorf("%+v, not %+v", got, want)
+		t.Errorf("Reservations returned %+v, want %+v", got, want)
 	}
 }
 
-// TestAlertRulesCoverDataPortOperations: neither probes nor administration are in the ratios that alerts watch.
+// TestAlertRulesCoverDataPortOperations checks that the error ratios in the Prometheus rules include exactly the
+// data port's API operations, and no probes or administration.
 func TestAlertRulesCoverDataPortOperations(t *testing.T) {
 	var operations []string
 	for _, r := range dataRoutes {
@@ -43,7 +45,7 @@ func TestAlertRulesCoverDataPortOperations(t *testing.T) {
 	want := `stockade_http_requests_total{operation=~"` + strings.Join(operations, "|") + `"}[`
 	for _, s := range selectors {
 		if !strings.HasPrefix(s, want) {
-			t.Errorf("%s, want %s…", s, want)
+			t.Errorf("a rule has the selector %s, want %s…", s, want)
 		}
 	}
 	if len(selectors) == 0 {
@@ -57,11 +59,12 @@ func TestAlertRulesCoverDataPortOperations(t *testing.T) {
 	}
 	slices.Sort(bad)
 	if want := `{code=~"` + strings.Join(bad, "|") + `"}`; strings.Count(string(rules), want) != len(selectors) {
-		t.Errorf("not each ratio of errors is that of %s", want)
+		t.Errorf("some error ratio lacks the selector %s", want)
 	}
 }
 
-// TestBatchItemSeriesExistAtStart: rate() does not see the first step of a counter that begins to exist with it.
+// TestBatchItemSeriesExistAtStart checks that the error series of batch items are created in advance, because
+// rate() misses the first increase of a new series.
 func TestBatchItemSeriesExistAtStart(t *testing.T) {
 	reg := prometheus.NewRegistry()
 	newRouteTable(dataRoutes, NewMetrics(reg))
@@ -74,11 +77,11 @@ func TestBatchItemSeriesExistAtStart(t *testing.T) {
 			return
 		}
 	}
-	t.Error("the items of batches have no series before the first fails")
+	t.Error("the error series of batch items do not exist before the first failure")
 }
 
-// TestDurationBucketResolution: Prometheus guesses within a bucket, so the one of each time has to be near, from a
-// millisecond to the longest that buyers wait.
+// TestDurationBucketResolution checks that every duration from 1 ms to 10 s has a nearby bucket bound, because
+// Prometheus interpolates quantiles within a bucket.
 func TestDurationBucketResolution(t *testing.T) {
 	for took := .001; took < 10; took *= 1.3 {
 		var read dto.Metric
@@ -90,7 +93,7 @@ func TestDurationBucketResolution(t *testing.T) {
 		all := read.GetHistogram().GetBucket()
 		i := slices.IndexFunc(all, func(b *dto.Bucket) bool { return b.GetCumulativeCount() > 0 })
 		if i < 0 || all[i].GetUpperBound() > 2.5*took {
-			t.Errorf("%.4f s is in bucket %d of %v", took, i, all)
+			t.Errorf("%.4f s is in bucket %d of %v, want an upper bound of at most 2.5 times that", took, i, all)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"stockade/router/api"
 )
 
-// TestMove puts units aside for SKUs whose anchors are the same shard and others.
+// TestMove allocates units to SKUs on the same anchor shard and on other shards.
 func TestMove(t *testing.T) {
 	h := newUpgradedHarness(t)
 	h.do("PUT", "/v1/skus/lamp", `{"on_hand":100}`).wantStatus(http.StatusCreated)
@@ -24,7 +24,8 @@ func TestMove(t *testing.T) {
 		for range 2 {
 			var sku api.SKU
 			h.do("POST", "/v1/skus/lamp/move", body, key).wantStatus(http.StatusOK).decode(&sku)
-			if left = 95 - 5*int64(i); sku.OnHand != left {
+			left = 95 - 5*int64(i)
+			if sku.OnHand != left {
 				t.Errorf("%d lamps are left, want %d", sku.OnHand, left)
 			}
 		}
@@ -33,7 +34,7 @@ func TestMove(t *testing.T) {
 		h.do("GET", "/v1/skus/"+to, "").wantStatus(http.StatusOK).decode(&got)
 		want := api.Borrowed{From: "lamp", Quantity: 5, BackAt: api.TimeOf(time.Date(2100, 1, 2, 3, 4, 5, 0, time.UTC))}
 		if got.Available != 6 || got.OnHand != 6 || len(got.Borrowed) != 1 || got.Borrowed[0] != want {
-			t.Errorf("%s is %+v", to, got)
+			t.Errorf("%s is %+v, want 6 available and on hand, and the allocation %+v", to, got, want)
 		}
 		h.stockLevels(to)
 	}
@@ -46,7 +47,7 @@ func TestMove(t *testing.T) {
 	}
 	for i := range 2 * shardCount {
 		if to := fmt.Sprint("partner-", i); changes["lamp "+to] != -5 || changes[to+" lamp"] != 5 {
-			t.Errorf("told of %s: %v", to, changes)
+			t.Errorf("the move events for %s add up to %v, want -5 at the source and 5 at the target", to, changes)
 		}
 	}
 
@@ -59,11 +60,11 @@ func TestMove(t *testing.T) {
 		`{"quantity":1}`:                                                       "/to_sku",
 	} {
 		if p := h.do("POST", "/v1/skus/lamp/move", body).wantProblem(http.StatusBadRequest, "invalid-request"); len(p.Errors) != 1 || *p.Errors[0].Pointer != field {
-			t.Errorf("%s: %+v", body, p.Errors)
+			t.Errorf("%s returned the errors %+v, want one at %s", body, p.Errors, field)
 		}
 	}
 	if p := h.do("POST", "/v1/skus/lamp/move", `{"to_sku":"nobody","quantity":1}`, "Idempotency-Key: n").wantProblem(http.StatusNotFound, "sku-not-found"); p.SKU != "nobody" {
-		t.Errorf("%+v", p)
+		t.Errorf("a move to a missing SKU returned %+v, want it to name that SKU", p)
 	}
 	for _, set := range []string{"set-1", "set-2", "set-3"} {
 		h.do("PUT", "/v1/skus/"+set, `{"components":[{"sku":"lamp","quantity":1}]}`).wantStatus(http.StatusCreated)
@@ -76,7 +77,7 @@ func TestMove(t *testing.T) {
 		t.Errorf("after %d more commands %d lamps are left, want %d", h.shards.Commands()-commands, now.OnHand, left)
 	}
 
-	// A SKU that is deleted gives back what it has of others, once, and a repetition is answered as before.
+	// Deleting a SKU returns its allocated units once, and a retry of the original move is still replayed.
 	h.do("POST", "/v1/skus/partner-1/restock", `{"quantity":50}`, "Idempotency-Key: own").wantStatus(http.StatusOK)
 	h.do("POST", "/v1/skus/partner-1/pause", "").wantStatus(http.StatusOK)
 	h.shards.Misbehave(fakeshards.Sequence(fakeshards.LostAnswer))
@@ -86,10 +87,10 @@ func TestMove(t *testing.T) {
 	}
 	h.do("POST", "/v1/skus/lamp/move", `{"to_sku":"partner-1","quantity":5,"back_at":"2100-01-02T03:04:05Z"}`, "Idempotency-Key: partner-1").wantStatus(http.StatusOK)
 	if now := h.stockLevels("lamp"); now.OnHand != left+5 {
-		t.Errorf("%d lamps after a repetition, want %d", now.OnHand, left+5)
+		t.Errorf("%d lamps after a retry of the move, want %d", now.OnHand, left+5)
 	}
 
-	// When the SKU that is to get units back was deleted first, they are deleted with the one that has them.
+	// If the source SKU was deleted first, the allocated units are deleted together with the target SKU.
 	h.do("POST", "/v1/skus/partner-2/move", `{"to_sku":"partner-3","quantity":1,"back_at":"2100-01-02T03:04:05Z"}`).wantStatus(http.StatusOK)
 	for _, sku := range []string{"partner-2", "partner-3"} {
 		h.do("POST", "/v1/skus/"+sku+"/pause", "").wantStatus(http.StatusOK)
@@ -97,7 +98,7 @@ func TestMove(t *testing.T) {
 	}
 }
 
-// TestRestrictedTokenCannotMoveToOtherSKUs: who may only use some SKUs can't give units to others.
+// TestRestrictedTokenCannotMoveToOtherSKUs checks that a token's SKU prefix also applies to the target of a move.
 func TestRestrictedTokenCannotMoveToOtherSKUs(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
 	h.upgrade()
@@ -105,10 +106,11 @@ func TestRestrictedTokenCannotMoveToOtherSKUs(t *testing.T) {
 	h.do("POST", "/v1/skus/demo/move", `{"to_sku":"x:lamp","quantity":1}`, headers["own"]).wantProblem(http.StatusForbidden, "forbidden")
 }
 
-// TestDeleteBeforeUnitsArrive: a SKU is deleted when units of another one, which are to go back, are still on their way to it.
+// TestDeleteBeforeUnitsArrive deletes a SKU while units that were temporarily allocated to it are still in transit.
+// They must return to their source.
 func TestDeleteBeforeUnitsArrive(t *testing.T) {
 	h := newUpgradedHarness(t)
-	for i := range 2 * shardCount { // whose anchors are the same shard and others
+	for i := range 2 * shardCount { // This covers targets on the source's anchor shard and on other shards.
 		to := fmt.Sprint("partner-", i)
 		h.do("PUT", "/v1/skus/"+to, `{"on_hand":0}`).wantStatus(http.StatusCreated)
 		h.do("POST", "/v1/skus/"+to+"/pause", "").wantStatus(http.StatusOK)
@@ -128,7 +130,7 @@ func TestDeleteBeforeUnitsArrive(t *testing.T) {
 		h.shards.Deliver()
 		h.shards.Mu.Unlock()
 		if now := h.stockLevels("demo"); now.OnHand != 1000 {
-			t.Fatalf("%s was deleted, and there are %d", to, now.OnHand)
+			t.Fatalf("after deleting %s, the source has %d on hand, want 1000", to, now.OnHand)
 		}
 	}
 }

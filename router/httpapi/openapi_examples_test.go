@@ -114,7 +114,7 @@ func TestManualIsServed(t *testing.T) {
 		"operations/backups":     `id="restore-a-backup"`,
 	} {
 		if a := h.do("GET", "/console/"+page+".html", "").wantStatus(http.StatusOK); !strings.Contains(string(a.body), want) {
-			t.Errorf("%s lacks %s", page, strconv.Quote(want))
+			t.Errorf("the page %s does not contain %s", page, strconv.Quote(want))
 		}
 	}
 }

@@ -28,11 +28,10 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// The tests in this file hold the handlers against openapi.json: every answer
-// that a harness fetches (checkAgainstOpenAPI), the routes, the codes of problems, and
-// the examples.
+// The tests in this file compare the handlers with openapi.json. They cover the routes, the error codes, the
+// examples, and every response that a harness receives (see checkAgainstOpenAPI).
 
-// loadOpenAPI parses the document once.
+// loadOpenAPI returns the OpenAPI document, which it parses only once.
 var loadOpenAPI = sync.OnceValue(func() *openapitest.Document {
 	doc, err := openapitest.Parse(openAPIDocument)
 	if err != nil {
@@ -41,17 +40,17 @@ var loadOpenAPI = sync.OnceValue(func() *openapitest.Document {
 	return doc
 })
 
-// openAPIPath is the document's name for a route's path.
+// openAPIPath converts a route's path to its form in the OpenAPI document.
 func openAPIPath(path string) string { return strings.Replace(path, "*", "{page}", 1) }
 
-// routeOf finds the route that answered a request.
+// routeOf returns the route that serves a request, or nil.
 func routeOf(r *http.Request) *endpoint {
 	t := newRouteTable(allRoutes(isForDataPort(r)), NewMetrics(newRegistry()))
 	found, _, _ := t.find(r.Method, r.URL.EscapedPath())
 	return found
 }
 
-// checkAgainstOpenAPI holds an answer against the document.
+// checkAgainstOpenAPI checks a response's common headers and length, and that it matches the OpenAPI document.
 func checkAgainstOpenAPI(t testing.TB, r *http.Request, a *testResponse) {
 	t.Helper()
 	if a.Header.Get(headerRequestID) == "" || a.Header.Get("Cache-Control") != "no-store" {
@@ -67,7 +66,7 @@ func checkAgainstOpenAPI(t testing.TB, r *http.Request, a *testResponse) {
 	if r.Method != http.MethodHead && a.StatusCode != http.StatusNoContent {
 		length := a.Header.Get("Content-Length")
 		if !bytes.HasSuffix(a.body, newline) || length != "" && length != strconv.Itoa(len(a.body)) {
-			t.Errorf("%s %s: the answer has %d bytes, says %q, and its last line must end: %s", r.Method, r.URL, len(a.body), length, a.body)
+			t.Errorf("%s %s: the body has %d bytes and Content-Length is %q, want the same length and a final newline: %s", r.Method, r.URL, len(a.body), length, a.body)
 		}
 	}
 	err := loadOpenAPI().Check(openapitest.Answer{Method: r.Method, Path: path, Status: a.StatusCode, Header: a.Header, Body: a.body})
@@ -87,10 +86,12 @@ func checkErrorCode(t testing.TB, method, path string, a *testResponse) {
 		return
 	}
 	if problem.Code == problems.NotReady && strings.HasPrefix(path, "/v1/") {
-		return // occurs only during an upgrade, and is documented on the upgrade page
+		// This occurs only during an upgrade, and the upgrade page documents it.
+		return
 	}
 	if problem.Code == "reservation-expired" && path == reservationPath+"/return" {
-		return // only a fake shard does this: real shards reject the return with reservation-not-confirmed
+		// Only a fake shard does this. Real shards reject the return with reservation-not-confirmed.
+		return
 	}
 	responses, _ := loadOpenAPI().At("/paths/" + openapitest.Escape(path) + "/" + strings.ToLower(method) + "/responses")
 	if !slices.Contains(documentedCodes(responses.(map[string]any)[strconv.Itoa(a.StatusCode)]), problem.Code) {
@@ -229,14 +230,14 @@ func TestOpenAPIDescribesTheWebhook(t *testing.T) {
 	}
 }
 
-// TestOpenAPIHasEveryRoute compares routes and document, both ways.
+// TestOpenAPIHasEveryRoute checks that every route is documented, and that every documented operation has a route.
 func TestOpenAPIHasEveryRoute(t *testing.T) {
 	doc := loadOpenAPI()
 	seen := make(map[string]bool)
 	for _, data := range []bool{true, false} {
 		for _, r := range allRoutes(data) {
 			if r.op == opPprof && r.path != "/debug/pprof/*" {
-				continue // the document has one entry for all of them
+				continue // The document has one entry for all profiles.
 			}
 			pointer := "/paths/" + openapitest.Escape(openAPIPath(r.path))
 			op, _ := doc.At(pointer + "/" + strings.ToLower(r.method))
@@ -251,7 +252,7 @@ func TestOpenAPIHasEveryRoute(t *testing.T) {
 	for path, item := range doc.Root["paths"].(map[string]any) {
 		for method := range item.(map[string]any) {
 			if method != "servers" && !seen[strings.ToUpper(method)+" "+path] {
-				t.Errorf("no route answers %s %s", method, path)
+				t.Errorf("no route serves the documented operation %s %s", method, path)
 			}
 		}
 	}
@@ -259,8 +260,8 @@ func TestOpenAPIHasEveryRoute(t *testing.T) {
 
 // documentedOperation is an operation under paths in the document.
 type documentedOperation struct {
-	name     string         // the method and the path, such as "GET /v1/skus"
-	fields   map[string]any // the operation object
+	name     string         // The method and the path, such as "GET /v1/skus".
+	fields   map[string]any // The OpenAPI operation object.
 	pathItem map[string]any
 }
 
@@ -354,15 +355,15 @@ func checkOperation(t *testing.T, doc *openapitest.Document, r *route, op map[st
 	}
 }
 
-// TestOpenAPIIsComplete checks what linters of such documents ask for: no name twice, a license, an answer
-// to a wrong request for each operation, and no component that nothing refers to.
+// TestOpenAPIIsComplete checks the usual rules of OpenAPI linters: no duplicate names, a license, a 4xx response
+// for each operation, and no unused components.
 func TestOpenAPIIsComplete(t *testing.T) {
 	doc := loadOpenAPI()
 	if !jsontext.Value(openAPIDocument).IsValid() {
 		t.Error("some name occurs twice in an object")
 	}
 	if id, _ := doc.At("/info/license/identifier"); id != "Apache-2.0" {
-		t.Errorf("the license is %v", id)
+		t.Errorf("the license is %v, want Apache-2.0", id)
 	}
 	for path, item := range doc.Root["paths"].(map[string]any) {
 		for method, op := range item.(map[string]any) {
@@ -371,13 +372,13 @@ func TestOpenAPIIsComplete(t *testing.T) {
 			}
 			statuses := slices.Collect(maps.Keys(op.(map[string]any)["responses"].(map[string]any)))
 			if !slices.ContainsFunc(statuses, func(s string) bool { return s[0] == '4' }) {
-				t.Errorf("%s %s has no 4xx answer", method, path)
+				t.Errorf("%s %s has no 4xx response", method, path)
 			}
 		}
 	}
 	for kind, components := range doc.Root["components"].(map[string]any) {
 		if kind == "securitySchemes" {
-			continue // operations name them without a reference
+			continue // Operations name security schemes without a $ref.
 		}
 		for name := range components.(map[string]any) {
 			if ref := "#/components/" + kind + "/" + name; !bytes.Contains(openAPIDocument, []byte(`"`+ref+`"`)) {
@@ -404,8 +405,7 @@ func TestOpenAPIHasEveryCode(t *testing.T) {
 	}
 }
 
-// TestOpenAPIExamples holds the examples against their schemas and, when they
-// are bodies of requests, against the handlers.
+// TestOpenAPIExamples validates the schemas' examples, and sends the examples of a reserve request to the handler.
 func TestOpenAPIExamples(t *testing.T) {
 	doc := loadOpenAPI()
 	examples := 0
@@ -423,7 +423,7 @@ func TestOpenAPIExamples(t *testing.T) {
 		}
 	}
 	if examples < 10 {
-		t.Errorf("only %d examples were checked", examples)
+		t.Errorf("only %d examples were checked, want at least 10", examples)
 	}
 	h := newHarness(t)
 	body, _ := doc.At("/components/schemas/ReserveRequest/examples")
@@ -433,16 +433,16 @@ func TestOpenAPIExamples(t *testing.T) {
 	}
 }
 
-// TestOpenAPIIsServed fetches it.
+// TestOpenAPIIsServed checks that the admin port serves the document unchanged.
 func TestOpenAPIIsServed(t *testing.T) {
 	h := newHarness(t)
 	if a := h.do("GET", "/openapi.json", "").wantStatus(http.StatusOK); !bytes.Equal(a.body, openAPIDocument) {
-		t.Error("another document was served")
+		t.Error("the served document differs from openapi.json")
 	}
 }
 
-// TestOpenAPIHasEveryField compares the types of package api with the schemas:
-// the same fields, and required unless they may be left out.
+// TestOpenAPIHasEveryField checks that each type of package api has the same fields as its schema, and that a field
+// is required in the schema unless its JSON tag makes it optional.
 func TestOpenAPIHasEveryField(t *testing.T) {
 	for name, v := range map[string]any{
 		"CartLine": api.Line{}, "ReserveBatchRequest": api.ReserveBatchRequest{}, "ConfirmRequest": api.ConfirmRequest{},
@@ -469,7 +469,8 @@ func TestOpenAPIHasEveryField(t *testing.T) {
 			if properties[tag] == nil {
 				t.Errorf("%s: the document lacks %s", name, tag)
 			}
-			if must := slices.Contains(required, any(tag)); must != (options == "") && !strings.HasSuffix(name+"."+tag, ".booked") { // counted_at may be given instead
+			// counted_at can replace booked.
+			if must := slices.Contains(required, any(tag)); must != (options == "") && !strings.HasSuffix(name+"."+tag, ".booked") {
 				t.Errorf("%s.%s is required: %v in the document, %v in Go", name, tag, must, options == "")
 			}
 		}
@@ -481,8 +482,7 @@ func TestOpenAPIHasEveryField(t *testing.T) {
 	}
 }
 
-// validRequests are requests that are valid, one for each operation with a router
-// or a body behind it.
+// validRequests has one valid request for each operation under /v1.
 var validRequests = []struct{ method, path, body string }{
 	{"POST", "/v1/reservations", reserveOneDemo},
 	{"POST", "/v1/reservations/batch", `{"reservations":[` + reserveOneDemo + `]}`},
@@ -551,9 +551,9 @@ var validRequests = []struct{ method, path, body string }{
 	{"POST", "/v1/bulk/undo", `{"id":"x"}`},
 }
 
-// TestEveryOperationDocumentsItsErrors sends a valid request to every operation while the
-// router fails in each way. The harness checks that the document lists what
-// comes out; a bad header must be refused everywhere.
+// TestEveryOperationDocumentsItsErrors sends a valid request to every operation while injecting each kind of router
+// error. The harness checks that the document lists the responses. Every operation must also reject an invalid
+// header.
 func TestEveryOperationDocumentsItsErrors(t *testing.T) {
 	reached := make(map[string]bool)
 	for _, row := range validRequests {
@@ -569,7 +569,7 @@ func TestEveryOperationDocumentsItsErrors(t *testing.T) {
 			h.injectedErr = err
 			headers := []string{"Idempotency-Key: k"}
 			if strings.HasSuffix(row.path, "/batch") || strings.HasSuffix(row.path, "/import") {
-				headers, h.injectedErr = nil, nil // only its items fail
+				headers, h.injectedErr = nil, nil // A batch fails item by item.
 			}
 			h.do(row.method, row.path, row.body, headers...)
 		}

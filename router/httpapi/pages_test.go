@@ -13,22 +13,23 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// TestRetryAfterAndInternalErrorLog: who may try again is told when, and a bug is logged once.
+// TestRetryAfterAndInternalErrorLog checks that a transient error has a Retry-After header and is not logged, and
+// that an internal error is logged once.
 func TestRetryAfterAndInternalErrorLog(t *testing.T) {
 	h := newHarness(t)
 	h.injectedErr = &router.Unavailable{Reason: shardrpc.ReasonNotLeader}
 	a := h.do("POST", "/v1/reservations", reserveOneDemo)
 	if a.wantProblem(http.StatusServiceUnavailable, problems.ShardUnavailable); a.Header.Get("Retry-After") != "1" || h.log.Len() > 0 {
-		t.Errorf("%v, logged %s", a.Header, h.log)
+		t.Errorf("got the headers %v and the log %q, want Retry-After: 1 and an empty log", a.Header, h.log)
 	}
 	h.injectedErr = errors.New("a bug")
 	h.do("POST", "/v1/reservations", reserveOneDemo).wantProblem(http.StatusInternalServerError, problems.Internal)
 	if logged := strings.Count(h.log.String(), "level=ERROR"); logged != 1 {
-		t.Errorf("%d lines in the log: %s", logged, h.log)
+		t.Errorf("got %d error lines in the log, want 1: %s", logged, h.log)
 	}
 }
 
-// TestUnknownOutcomeRetryAdvice: with a key the same request may be sent again.
+// TestUnknownOutcomeRetryAdvice checks that the detail warns about a retry only if the request is not idempotent.
 func TestUnknownOutcomeRetryAdvice(t *testing.T) {
 	h := newHarness(t)
 	h.injectedErr = &router.UnknownOutcome{Shard: 1}
@@ -47,12 +48,12 @@ func TestUnknownOutcomeRetryAdvice(t *testing.T) {
 	} {
 		p := h.do("POST", row.target, row.body, row.headers...).wantProblem(504, problems.UnknownOutcome)
 		if safeToRetry := !strings.Contains(p.Detail, "may apply it twice"); safeToRetry != row.safeToRetry || !p.Retryable {
-			t.Errorf("%s: %s", row.target, p.Detail)
+			t.Errorf("%s returned the detail %q, want a retryable problem that is safe to retry: %t", row.target, p.Detail, row.safeToRetry)
 		}
 	}
 }
 
-// TestProblemPages fetches the page of every row in every form, on both ports.
+// TestProblemPages fetches the page of every error code as JSON and as HTML, on both ports.
 func TestProblemPages(t *testing.T) {
 	for _, data := range []bool{false, true} {
 		h := newHarness(t)
@@ -67,33 +68,33 @@ func TestProblemPages(t *testing.T) {
 			}
 			for _, text := range []string{e.Title, e.What, e.Done, e.Retry, e.Do} {
 				if len(text) < 10 {
-					t.Errorf("%s: %q explains nothing", e.Code, text)
+					t.Errorf("%s: the text %q is too short, want at least 10 bytes", e.Code, text)
 				}
 			}
 			page := string(h.do("GET", "/problems/"+e.Code, "", "Accept: text/html").wantStatus(http.StatusOK).body)
 			if !strings.Contains(page, "<h1>") || !strings.Contains(page, e.Code) {
-				t.Errorf("%s as HTML: %s", e.Code, page)
+				t.Errorf("the HTML page of %s is %s, want a heading and the code", e.Code, page)
 			}
 		}
 		var index api.Explanations
 		h.do("GET", "/problems", "").wantStatus(http.StatusOK).decode(&index)
 		if !slices.Equal(index.Problems, problems.All()) {
-			t.Errorf("the index has %d problems", len(index.Problems))
+			t.Errorf("the index has %d problems, want the %d of problems.All", len(index.Problems), len(problems.All()))
 		}
 		h.do("GET", "/problems", "", "Accept: text/html").wantStatus(http.StatusOK)
 		h.do("GET", "/problems/none", "").wantProblem(http.StatusNotFound, problems.NoPath)
 	}
 }
 
-// TestPageIndex follows every link of the ops port's first page for programs, and every file of the one
-// for browsers.
+// TestPageIndex fetches every link in the JSON form of the admin port's front page, and every asset of its HTML
+// form.
 func TestPageIndex(t *testing.T) {
 	h := newHarness(t)
 	var index api.Pages
 	h.do("GET", "/", "").wantStatus(http.StatusOK).decode(&index)
 	html := string(h.do("GET", "/", "", "Accept: text/html,*/*;q=0.8").wantStatus(http.StatusOK).body)
 	for _, p := range index.Pages {
-		path, _, _ := strings.Cut(p.Path, "#") // browsers do not send the fragment
+		path, _, _ := strings.Cut(p.Path, "#") // Browsers do not send the fragment.
 		h.do("GET", path, "").wantStatus(http.StatusOK)
 	}
 	for _, attribute := range []string{`src="`, `href="console/`} {
@@ -103,11 +104,11 @@ func TestPageIndex(t *testing.T) {
 		}
 	}
 	if len(index.Pages) < 5 {
-		t.Errorf("it lists %v", index.Pages)
+		t.Errorf("the front page lists %v, want at least 5 pages", index.Pages)
 	}
 }
 
-// TestContentNegotiation covers the choice of a page's form.
+// TestContentNegotiation checks that the Accept header selects between HTML and JSON.
 func TestContentNegotiation(t *testing.T) {
 	for accept, html := range map[string]bool{
 		"": false, "*/*": false, "application/json, text/html;q=0.5, */*": false,
@@ -115,7 +116,7 @@ func TestContentNegotiation(t *testing.T) {
 	} {
 		a := newHarness(t).do("GET", "/problems", "", "Accept: "+accept).wantStatus(http.StatusOK)
 		if got := a.Header.Get(headerContentType); strings.HasPrefix(got, htmlType) != html {
-			t.Errorf("%q: %s", accept, got)
+			t.Errorf("Accept: %q returned the type %s, want HTML: %t", accept, got, html)
 		}
 	}
 }

@@ -8,7 +8,8 @@ import (
 	"stockade/router/api"
 )
 
-// TestPreorders sells ahead at several shards. A delivery that is too small goes to the first orders, which say so and are listed.
+// TestPreorders sells backordered units on several shards. A restock that is too small must go to the earliest
+// orders, which are then listed as ready.
 func TestPreorders(t *testing.T) {
 	h := newUpgradedHarness(t)
 	h.do("PUT", "/v1/skus/game", `{"on_hand":0,"backorder_limit":9,"expected_at":"2999-01-01T00:00:00Z"}`).wantStatus(http.StatusCreated)
@@ -16,7 +17,7 @@ func TestPreorders(t *testing.T) {
 		t.Helper()
 		var a api.Availability
 		if h.do("GET", "/v1/skus/game/availability?consistency=strong", "").wantStatus(http.StatusOK).decode(&a); a.Available != available || a.InStock != inStock || a.ExpectedAt == 0 {
-			t.Errorf("the shop window: %+v", a)
+			t.Errorf("the availability is %+v, want %d available, %d in stock and an expected time", a, available, inStock)
 		}
 	}
 	wantPreorders := func(which string, want ...string) {
@@ -25,12 +26,13 @@ func TestPreorders(t *testing.T) {
 		h.do("GET", "/v1/reservations?sku=game&preorders="+which, "").wantStatus(http.StatusOK).decode(&page)
 		var got []string
 		for _, r := range page.Data {
-			if got = append(got, r.BuyerID); (r.ReadyAt == 0) != (which == "waiting") || (len(r.Backordered) > 0) != (which == "waiting") {
-				t.Errorf("%s: %+v", which, r)
+			got = append(got, r.BuyerID)
+			if (r.ReadyAt == 0) != (which == "waiting") || (len(r.Backordered) > 0) != (which == "waiting") {
+				t.Errorf("the %s list contains %+v, want ready_at only if ready and backordered lines only if waiting", which, r)
 			}
 		}
 		if slices.Sort(got); !slices.Equal(got, want) {
-			t.Errorf("%s are %v, not %v", which, got, want)
+			t.Errorf("the %s pre-orders are %v, want %v", which, got, want)
 		}
 	}
 	wantAvailability(9, 0)
@@ -53,6 +55,6 @@ func TestPreorders(t *testing.T) {
 		}
 	}
 	if want := []string{at["ann"], at["bob"], at["cyd"]}; !slices.Equal(slices.Sorted(slices.Values(ready)), slices.Sorted(slices.Values(want))) {
-		t.Errorf("ready are %v, not %v", ready, want)
+		t.Errorf("the ready events are for %v, want %v", ready, want)
 	}
 }

@@ -18,7 +18,7 @@ import (
 
 const reserveOneDemo = `{"sku":"demo","quantity":1}`
 
-// TestReserve covers what a reservation answers and what reaches the router.
+// TestReserve checks the response to a reserve request, and the command that reaches the shard.
 func TestReserve(t *testing.T) {
 	h := newHarness(t)
 	body := `{"ttl_seconds":90, "lines":[{"quantity":2,"sku":"demo"},{"sku":"n\u0065w","quantity":1000000000},{"sku":"demo","quantity":3}],
@@ -29,14 +29,14 @@ func TestReserve(t *testing.T) {
 	got := h.lastCommand().(*allocator.Reserve)
 	want := []allocator.Line{{SKU: "demo", Quantity: 5}, {SKU: "new", Quantity: 1_000_000_000}}
 	if got.BuyerID != "b-é" || got.Reference != "a \"quoted\" order \u2028" || got.TTL != 90_000 || !slices.Equal(got.Lines, want) {
-		t.Errorf("the shard got %+v", got)
+		t.Errorf("the shard received %+v, want the request's buyer, reference and TTL, and the lines %v", got, want)
 	}
 	if a.Header.Get("Location") != "/v1/reservations/"+r.ID || a.Header.Get(headerReplayed) != "" {
-		t.Errorf("headers %v", a.Header)
+		t.Errorf("the headers are %v, want the reservation's Location and no replay header", a.Header)
 	}
 	if r.Status != api.StatusReserved || r.BuyerID != got.BuyerID || r.Reference != got.Reference ||
 		r.CreatedAt != api.Time(fakeNow) || r.ExpiresAt != api.Time(fakeNow+90_000) || r.EndedAt != 0 {
-		t.Errorf("got %+v", r)
+		t.Errorf("got %+v, want an open reservation with the request's buyer and reference that expires in 90 s", r)
 	}
 	if !strings.Contains(string(a.body), `"created_at":"2026-09-21T14:13:20.123Z"`) {
 		t.Errorf("times are not RFC 3339 in UTC with milliseconds: %s", a.body)
@@ -46,36 +46,36 @@ func TestReserve(t *testing.T) {
 	}
 }
 
-// TestReplay covers idempotency: bare and quoted keys are the same key.
+// TestReplay checks that a retry is replayed, and that the bare and quoted forms of a key are the same key.
 func TestReplay(t *testing.T) {
 	h := newHarness(t)
 	first := h.do("POST", "/v1/reservations", reserveOneDemo, "Idempotency-Key: k").wantReservation(http.StatusCreated)
 	a := h.do("POST", "/v1/reservations", reserveOneDemo, `Idempotency-Key: "k"`)
 	if again := a.wantReservation(http.StatusCreated); again.ID != first.ID || again.StatusNow != api.StatusReserved || a.Header.Get(headerReplayed) != "true" || a.Header.Get("Location") == "" {
-		t.Errorf("a repeated request got %+v, %v", again, a.Header)
+		t.Errorf("the retry returned %+v with headers %v, want a replay of the first reservation", again, a.Header)
 	}
 	h.do("POST", "/v1/reservations/"+first.ID+"/cancel", "")
 	again := h.do("POST", "/v1/reservations", reserveOneDemo, "Idempotency-Key: k").wantReservation(http.StatusCreated)
 	if again.Status != api.StatusReserved || again.StatusNow != api.StatusCanceled {
-		t.Errorf("repeated after a cancel: %+v", again)
+		t.Errorf("a retry after the cancellation returned %+v, want status reserved and status_now canceled", again)
 	}
 	h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":2}`, "Idempotency-Key: k").
 		wantProblem(http.StatusUnprocessableEntity, "idempotency-key-reused")
 }
 
-// TestReserveRejections covers refusals with their facts.
+// TestReserveRejections checks the fields and details of rejections.
 func TestReserveRejections(t *testing.T) {
 	h := newHarness(t)
 	p := h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":11}`).wantProblem(http.StatusConflict, "insufficient-stock")
 	if p.SKU != "mug" || *p.Requested != 11 || *p.Available != 10 || p.Limit != nil || p.Retryable {
-		t.Errorf("got %+v", p)
+		t.Errorf("got %+v, want a final rejection for mug with 11 requested and 10 available", p)
 	}
 	if !strings.Contains(p.Detail, "mug: 11 requested, 10 available") {
-		t.Errorf("detail %q", p.Detail)
+		t.Errorf("the detail is %q, want it to give both quantities", p.Detail)
 	}
 	p = h.do("POST", "/v1/reservations", `{"sku":"none","quantity":1}`).wantProblem(http.StatusNotFound, "sku-not-found")
 	if p.SKU != "none" || p.Requested != nil {
-		t.Errorf("got %+v", p)
+		t.Errorf("got %+v, want the SKU none and no quantities", p)
 	}
 }
 
@@ -85,17 +85,17 @@ func TestReservationLifecycle(t *testing.T) {
 	id := h.do("POST", "/v1/reservations", reserveOneDemo).wantReservation(http.StatusCreated).ID
 	at := "/v1/reservations/" + id
 	if r := h.do("POST", at+"/extend", `{"ttl_seconds":3600}`).wantReservation(http.StatusOK); r.ExpiresAt != api.Time(fakeNow+3_600_000) {
-		t.Errorf("extended to %s", r.ExpiresAt)
+		t.Errorf("the reservation expires at %s, want an hour from now", r.ExpiresAt)
 	}
 	h.do("PATCH", "/v1/skus/demo", `{"max_ttl_seconds":3600}`).wantStatus(http.StatusOK)
 	p := h.do("POST", at+"/extend", `{"ttl_seconds":90000}`).wantProblem(http.StatusBadRequest, "ttl-limit-exceeded")
 	if got := errorLocations(t, trimFinalPeriods(p.Errors)); len(got) != 1 || got[0] != "/ttl_seconds" {
-		t.Errorf("faults at %q", got)
+		t.Errorf("got errors at %q, want one at /ttl_seconds", got)
 	}
 	h.do("POST", at+"/return", "").wantProblem(http.StatusConflict, "reservation-not-confirmed")
 	for _, body := range []string{`{"lines":[{"sku":"demo","quantity":1}]}`, "", "{}"} {
 		if r := h.do("POST", at+"/confirm", body).wantReservation(http.StatusOK); r.Status != api.StatusConfirmed || r.EndedAt == 0 {
-			t.Errorf("confirmed with %q: %+v", body, r)
+			t.Errorf("confirming with the body %q returned %+v, want a confirmed reservation with ended_at", body, r)
 		}
 	}
 	if p := h.do("POST", at+"/cancel", "").wantProblem(http.StatusConflict, "reservation-confirmed"); p.Reservation == nil || p.Reservation.ID != id {
@@ -106,13 +106,13 @@ func TestReservationLifecycle(t *testing.T) {
 	other := h.do("POST", "/v1/reservations", reserveOneDemo).wantReservation(http.StatusCreated).ID
 	for _, body := range []string{"", "{}"} {
 		if r := h.do("POST", "/v1/reservations/"+other+"/cancel", body).wantReservation(http.StatusOK); r.Status != api.StatusCanceled {
-			t.Errorf("canceled: %+v", r)
+			t.Errorf("the cancellation returned %+v, want status canceled", r)
 		}
 	}
 	h.do("POST", "/v1/reservations/"+other+"/confirm", "").wantProblem(http.StatusConflict, "reservation-canceled")
 }
 
-// trimFinalPeriods takes the full stops off details that are sentences.
+// trimFinalPeriods removes the final period from each error detail.
 func trimFinalPeriods(errs []api.FieldError) []api.FieldError {
 	for i := range errs {
 		errs[i].Detail = strings.TrimSuffix(errs[i].Detail, ".")
@@ -120,7 +120,7 @@ func trimFinalPeriods(errs []api.FieldError) []api.FieldError {
 	return errs
 }
 
-// TestPurgedReservation covers a reservation whose record is gone: its id is valid.
+// TestPurgedReservation checks the advice for a valid reservation ID whose record no longer exists.
 func TestPurgedReservation(t *testing.T) {
 	h := newHarness(t)
 	at := "/v1/reservations/" + unknownReservationID
@@ -129,12 +129,12 @@ func TestPurgedReservation(t *testing.T) {
 	} {
 		p := h.do("POST", at+step, "").wantProblem(http.StatusNotFound, "reservation-not-found")
 		if !strings.Contains(p.Detail, "The reservation ID is valid") || !strings.Contains(p.Detail, advice) {
-			t.Errorf("%s: %s", step, p.Detail)
+			t.Errorf("%s returned the detail %q, want it to call the ID valid and contain %q", step, p.Detail, advice)
 		}
 	}
 }
 
-// TestMistypedID covers ids whose checksum does not fit, and ids of nobody.
+// TestMistypedID checks that malformed IDs and IDs with a wrong checksum get status 404 without reaching a shard.
 func TestMistypedID(t *testing.T) {
 	for _, id := range []string{"x", "r-", unknownReservationID[:len(unknownReservationID)-1], strings.Replace(unknownReservationID, "2", "3", 1) + "x", "r-zzzzzzzzzzzzzzzz", "%00"} {
 		h := newHarness(t)
@@ -148,13 +148,14 @@ func TestMistypedID(t *testing.T) {
 			}
 			h.do(method, "/v1/reservations/"+id+target, body).wantProblem(http.StatusNotFound, "reservation-not-found")
 		}
-		if n := h.shardRequestCount(); n > 2 { // it has made two SKUs
+		if n := h.shardRequestCount(); n > 2 { // The harness itself has created two SKUs.
 			t.Errorf("%q reached a shard", id)
 		}
 	}
 }
 
-// TestExpiredReservationStatus covers the status of reservation-expired: 410, but 409 for a return.
+// TestExpiredReservationStatus checks that reservation-expired has status 410, except for a return, where it has
+// 409.
 func TestExpiredReservationStatus(t *testing.T) {
 	h := newHarness(t)
 	h.injectedErr = &router.Refusal{
@@ -167,45 +168,45 @@ func TestExpiredReservationStatus(t *testing.T) {
 	at := "/v1/reservations/" + unknownReservationID
 	p := h.do("POST", at+"/confirm", "").wantProblem(http.StatusGone, "reservation-expired")
 	if p.Reservation == nil || *p.Available != 1 || !strings.Contains(p.Detail, "expired at 2026-09-21T14:13:20.123Z, and SKU demo no longer has enough stock: 2 needed, 1 available") {
-		t.Errorf("got %+v", p)
+		t.Errorf("got %+v, want the reservation, its expiry time and both quantities", p)
 	}
 	h.do("POST", at+"/extend", `{"ttl_seconds":1}`).wantProblem(http.StatusGone, "reservation-expired")
 	h.do("POST", at+"/return", "").wantProblem(http.StatusConflict, "reservation-expired")
 }
 
-// TestLinesExceedReservationPointers covers the pointers of refusals, alone and in a batch.
+// TestLinesExceedReservationPointers checks the error pointer of a rejection, in a single request and in a batch.
 func TestLinesExceedReservationPointers(t *testing.T) {
 	h := newHarness(t)
 	id := h.do("POST", "/v1/reservations", reserveOneDemo).wantReservation(http.StatusCreated).ID
 	p := h.do("POST", "/v1/reservations/"+id+"/confirm", `{"lines":[{"sku":"demo","quantity":3}]}`).wantProblem(http.StatusBadRequest, "lines-exceed-reservation")
 	if got := errorLocations(t, trimFinalPeriods(p.Errors)); got[0] != "/lines" || *p.Requested != 3 {
-		t.Errorf("faults at %q: %+v", got, p)
+		t.Errorf("got errors at %q in %+v, want /lines and 3 requested", got, p)
 	}
 	var b api.BatchAnswer
 	h.do("POST", "/v1/actions/batch", `{"actions":[{"op":"confirm","id":"`+id+`","lines":[{"sku":"demo","quantity":3}]}]}`).wantStatus(http.StatusOK).decode(&b)
 	if got := errorLocations(t, trimFinalPeriods(b.Results[0].Problem.Errors)); got[0] != "/actions/0/lines" {
-		t.Errorf("faults at %q", got)
+		t.Errorf("got errors at %q, want /actions/0/lines", got)
 	}
 }
 
-// TestAvailability covers both kinds of reading.
+// TestAvailability covers default and linearizable reads.
 func TestAvailability(t *testing.T) {
 	h := newHarness(t)
 	for _, query := range []string{"", "?consistency=strong"} {
 		var a api.Availability
 		h.do("GET", "/v1/skus/demo/availability"+query, "").wantStatus(http.StatusOK).decode(&a)
 		if a.SKU != "demo" || a.Available != 1000 || a.SoldOut || a.AsOf == 0 || len(a.Shards) != map[string]int{"": 0, "?consistency=strong": shardCount}[query] {
-			t.Errorf("got %+v", a)
+			t.Errorf("the query %q returned %+v, want 1000 available, and shards only for a strong read", query, a)
 		}
 	}
 	rec := httptest.NewRecorder()
 	if h.admin.ServeHTTP(rec, newRequest("GET", "/v1/skus/demo/availability", "")); rec.Code != http.StatusOK {
-		t.Errorf("on the ops port: %d %s", rec.Code, rec.Body)
+		t.Errorf("the admin port returned status %d, want 200: %s", rec.Code, rec.Body)
 	}
 	h.do("GET", "/v1/skus/none/availability", "").wantProblem(http.StatusNotFound, "sku-not-found")
 }
 
-// TestReserveBatch covers a batch of good, refused and faulty items.
+// TestReserveBatch covers a batch with successful, rejected and invalid items.
 func TestReserveBatch(t *testing.T) {
 	h := newHarness(t)
 	var b api.BatchAnswer
@@ -221,29 +222,29 @@ func TestReserveBatch(t *testing.T) {
 	want := []int{201, 400, 201, 422, 400, 400, 404, 201}
 	for i, r := range b.Results {
 		if r.Status != want[i] || r.Replayed != (i == 2) || (r.Problem != nil) == (r.Reservation != nil) {
-			t.Errorf("item %d: %+v", i, r)
+			t.Errorf("item %d is %+v, want status %d with either a reservation or a problem", i, r, want[i])
 		}
 	}
 	faults := [][]string{1: {"/reservations/1/quantity", "/reservations/1/x"}, 4: {"/reservations/4/idempotency_key"}, 5: {"/reservations/5"}}
 	for i, want := range faults {
 		if want != nil && !reflect.DeepEqual(errorLocations(t, b.Results[i].Problem.Errors), want) {
-			t.Errorf("item %d: faults at %q", i, errorLocations(t, b.Results[i].Problem.Errors))
+			t.Errorf("item %d has errors at %q, want %q", i, errorLocations(t, b.Results[i].Problem.Errors), want)
 		}
 	}
 }
 
-// TestBatchWithOnlyInvalidItems covers a batch in which nothing can be done.
+// TestBatchWithOnlyInvalidItems checks that a batch without valid items reaches no shard.
 func TestBatchWithOnlyInvalidItems(t *testing.T) {
 	h := newHarness(t)
 	var b api.BatchAnswer
 	h.do("POST", "/v1/reservations/batch", `{"reservations":[{}]}`).wantStatus(http.StatusOK).decode(&b)
 	if len(b.Results) != 1 || b.Results[0].Status != http.StatusBadRequest || h.shardRequestCount() != 2 {
-		t.Errorf("got %+v", b)
+		t.Errorf("got %+v, want one result with status 400 and no shard request", b)
 	}
 }
 
-// TestBatchFailure covers a batch whose shard can't be used. Each item is alone: after one that was lost the
-// next may find no leader, and then nothing was done.
+// TestBatchFailure covers a batch whose request to the shard is lost. Each batch has one item, because a second
+// item might find no leader and fail with a different error.
 func TestBatchFailure(t *testing.T) {
 	for item, hint := range map[string]string{
 		reserveOneDemo: "may apply it twice",
@@ -255,12 +256,12 @@ func TestBatchFailure(t *testing.T) {
 		h.do("POST", "/v1/reservations/batch", `{"reservations":[`+item+`]}`, "X-Timeout-Ms: 50").wantStatus(http.StatusOK).decode(&b)
 		p := b.Results[0].Problem
 		if b.Results[0].Status != http.StatusGatewayTimeout || p.Code != problems.UnknownOutcome || !strings.Contains(p.Detail, hint) {
-			t.Errorf("%s: %+v", item, p)
+			t.Errorf("the item %s returned %+v, want outcome-unknown with %q", item, p, hint)
 		}
 	}
 }
 
-// TestBatchNotAdmitted: when the router has no room, the batch is refused as a whole.
+// TestBatchNotAdmitted checks that an overloaded router rejects a batch as a whole.
 func TestBatchNotAdmitted(t *testing.T) {
 	h := newHarness(t)
 	h.injectedErr = &router.Unavailable{Reason: shardrpc.ReasonOverloaded, Local: true}
@@ -270,7 +271,7 @@ func TestBatchNotAdmitted(t *testing.T) {
 	} {
 		a := h.do("POST", path, body)
 		if a.wantProblem(http.StatusServiceUnavailable, problems.Overloaded); a.Header.Get("Retry-After") != "1" {
-			t.Errorf("%s: %v", path, a.Header)
+			t.Errorf("%s returned the headers %v, want Retry-After: 1", path, a.Header)
 		}
 	}
 }
@@ -282,7 +283,8 @@ func TestActions(t *testing.T) {
 	for i := range ids {
 		ids[i] = h.do("POST", "/v1/reservations", reserveOneDemo).wantReservation(http.StatusCreated).ID
 	}
-	one, two, three, sold := ids[0], ids[1], ids[2], ids[3]
+	one, two := ids[0], ids[1]
+	three, sold := ids[2], ids[3]
 	h.do("POST", "/v1/reservations/"+sold+"/confirm", "").wantStatus(http.StatusOK)
 	var b api.BatchAnswer
 	h.do("POST", "/v1/actions/batch", `{"actions":[
@@ -299,7 +301,7 @@ func TestActions(t *testing.T) {
 	want := []int{200, 200, 200, 200, 404, 400, 400, 400, 400, 409}
 	for i, r := range b.Results {
 		if r.Status != want[i] {
-			t.Errorf("action %d: %+v %+v", i, r, r.Problem)
+			t.Errorf("action %d returned %+v with problem %+v, want status %d", i, r, r.Problem, want[i])
 		}
 	}
 	faults := [][]string{
@@ -309,13 +311,13 @@ func TestActions(t *testing.T) {
 	}
 	for i, want := range faults {
 		if want != nil && !reflect.DeepEqual(errorLocations(t, b.Results[i].Problem.Errors), want) {
-			t.Errorf("action %d: faults at %q", i, errorLocations(t, b.Results[i].Problem.Errors))
+			t.Errorf("action %d has errors at %q, want %q", i, errorLocations(t, b.Results[i].Problem.Errors), want)
 		}
 	}
 }
 
-// TestIDFromAnotherCluster uses the id of a reservation of another cluster, whose numbers
-// are the same: it names nothing here.
+// TestIDFromAnotherCluster checks that an ID from another cluster matches no reservation, even if its shard and
+// sequence number do.
 func TestIDFromAnotherCluster(t *testing.T) {
 	h := newHarness(t)
 	var made api.Reservation
@@ -328,21 +330,24 @@ func TestIDFromAnotherCluster(t *testing.T) {
 	asked := h.shardRequestCount()
 	p := h.do("POST", "/v1/reservations/"+foreign+"/cancel", "").wantProblem(http.StatusNotFound, "reservation-not-found")
 	if !strings.Contains(p.Detail, foreign) || !strings.Contains(p.Detail, "another cluster") {
-		t.Errorf("the detail does not say why: %s", p.Detail)
+		t.Errorf("the detail is %q, want it to contain the ID and mention another cluster", p.Detail)
 	}
 	p = h.do("GET", "/v1/reservations/"+foreign, "").wantProblem(http.StatusNotFound, "reservation-not-found")
-	if got := errorLocations(t, p.Errors); !slices.Equal(got, []string{"parameter id"}) { // "stockade events" goes by it
-		t.Errorf("faults at %q", got)
+	// The command "stockade events" relies on this error.
+	if got := errorLocations(t, p.Errors); !slices.Equal(got, []string{"parameter id"}) {
+		t.Errorf("got errors at %q, want one at the parameter id", got)
 	}
 	var batch api.BatchAnswer
 	h.do("POST", "/v1/actions/batch", `{"actions":[{"op":"cancel","id":"`+foreign+`"}]}`).wantStatus(http.StatusOK).decode(&batch)
 	if len(batch.Results) != 1 || batch.Results[0].Status != http.StatusNotFound {
-		t.Errorf("in a batch: %+v", batch.Results)
+		t.Errorf("the batch returned %+v, want one result with status 404", batch.Results)
 	}
 	if n := h.shardRequestCount() - asked; n != 0 {
-		t.Errorf("the shards were asked %d times", n)
+		t.Errorf("the shards received %d requests, want 0", n)
 	}
-	if id.Seq += 100; h.do("GET", "/v1/reservations/"+testIDCodec.Format(id), "").wantProblem(http.StatusNotFound, "reservation-not-found").Errors != nil {
-		t.Error("an id that is forgotten is called wrong")
+	id.Seq += 100
+	p = h.do("GET", "/v1/reservations/"+testIDCodec.Format(id), "").wantProblem(http.StatusNotFound, "reservation-not-found")
+	if p.Errors != nil {
+		t.Error("a valid ID of a purged reservation is reported as mistyped")
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// newRegistry gives a registry for metrics that nobody reads.
+// newRegistry returns an empty metrics registry.
 func newRegistry() *prometheus.Registry { return prometheus.NewRegistry() }
 
-// allRoutes lists the routes of a port.
+// allRoutes returns the routes of the data port, or of the admin port if data is false.
 func allRoutes(data bool) []route {
 	if data {
 		return dataRoutes
@@ -60,7 +60,7 @@ func TestFindRoute(t *testing.T) {
 			op = r.op
 		}
 		if op != row.op || args[0] != row.arg || allow != row.allow {
-			t.Errorf("%s %s: %q %q %q, want %q %q %q", row.method, row.path, op, args[0], allow, row.op, row.arg, row.allow)
+			t.Errorf("%s %s: got operation %q, argument %q and Allow %q, want %q, %q and %q", row.method, row.path, op, args[0], allow, row.op, row.arg, row.allow)
 		}
 	}
 }

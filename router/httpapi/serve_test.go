@@ -24,8 +24,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// TestBodyLimits covers bodies at and over the limits, of announced and of
-// unknown length.
+// TestBodyLimits sends bodies at and above the size limits, both with Content-Length and chunked.
 func TestBodyLimits(t *testing.T) {
 	for _, row := range []struct {
 		path  string
@@ -51,14 +50,14 @@ func TestBodyLimits(t *testing.T) {
 				}
 				p := h.send(r).wantProblem(http.StatusBadRequest, problems.Invalid)
 				if tooLarge := strings.Contains(p.Detail, "exceeds the limit"); tooLarge != (over > 0) || *p.Errors[0].Pointer != "" {
-					t.Errorf("%s, %d bytes over, chunked %v: %s", row.path, over, chunked, p.Detail)
+					t.Errorf("%s, %d bytes over the limit, chunked %v: got %q, want a size error only above the limit", row.path, over, chunked, p.Detail)
 				}
 			}
 		}
 	}
 }
 
-// brokenBody fails after some bytes.
+// brokenBody is a request body that returns an error instead of io.EOF.
 type brokenBody struct{ io.Reader }
 
 func (b brokenBody) Read(p []byte) (int, error) {
@@ -69,7 +68,7 @@ func (b brokenBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// TestBrokenBody covers a body that can't be read to its end.
+// TestBrokenBody checks that a body that cannot be read completely gets status 400.
 func TestBrokenBody(t *testing.T) {
 	h := newHarness(t)
 	r := httptest.NewRequest(http.MethodPost, "/v1/reservations", brokenBody{strings.NewReader(reserveOneDemo)})
@@ -77,8 +76,7 @@ func TestBrokenBody(t *testing.T) {
 	h.checkInvalidRequest(r, []string{""})
 }
 
-// TestOverRealConnections runs a few requests over real connections: HEAD, chunked
-// bodies, and the end of a connection after a body over the limit.
+// TestOverRealConnections covers HEAD, chunked bodies, and closing the connection after an oversized body.
 func TestOverRealConnections(t *testing.T) {
 	h := newHarness(t)
 	server := httptest.NewUnstartedServer(h.data)
@@ -105,10 +103,10 @@ func TestOverRealConnections(t *testing.T) {
 		return resp
 	}
 	if resp := post(io.MultiReader(strings.NewReader(reserveOneDemo))); resp.StatusCode != http.StatusCreated {
-		t.Errorf("chunked: %d", resp.StatusCode)
+		t.Errorf("a chunked request returned status %d, want 201", resp.StatusCode)
 	}
 	if resp := post(io.MultiReader(strings.NewReader(strings.Repeat(" ", maxBodyBytes+1)))); resp.StatusCode != http.StatusBadRequest || !resp.Close {
-		t.Errorf("over the limit: %d, closed %v", resp.StatusCode, resp.Close)
+		t.Errorf("an oversized body returned status %d and close %v, want 400 and true", resp.StatusCode, resp.Close)
 	}
 	resp, err := http.DefaultClient.Head(server.URL + "/v1/skus/demo/availability")
 	if err != nil {
@@ -116,17 +114,17 @@ func TestOverRealConnections(t *testing.T) {
 	}
 	defer resp.Body.Close()
 	if body, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK || resp.ContentLength < 50 || len(body) != 0 {
-		t.Errorf("HEAD: %d, length %d, %q", resp.StatusCode, resp.ContentLength, body)
+		t.Errorf("HEAD returned status %d, length %d and body %q, want 200, at least 50 and no body", resp.StatusCode, resp.ContentLength, body)
 	}
 }
 
-// TestHead: HEAD answers as GET does, without the body.
+// TestHead checks that HEAD returns the headers of GET without the body.
 func TestHead(t *testing.T) {
 	h := newHarness(t)
 	for _, path := range []string{"/v1/skus/demo/availability", "/v1/skus/demo", "/v1/cluster", "/readyz", "/openapi.json", "/problems"} {
 		a := h.do("HEAD", path, "").wantStatus(http.StatusOK)
 		if len(a.body) != 0 || a.Header.Get("Content-Length") == "0" {
-			t.Errorf("%s: %q, %v", path, a.body, a.Header)
+			t.Errorf("HEAD %s returned the body %q and the headers %v, want no body and the length of GET", path, a.body, a.Header)
 		}
 	}
 }
@@ -156,7 +154,7 @@ func TestNoRoute(t *testing.T) {
 	h := newHarness(t)
 	for _, path := range []string{"/v1", "/v1/nothing", "/v1/reservations/a/b", "/v2/reservations", "//v1/reservations", "/consoles/"} {
 		if p := h.do("GET", path, "").wantProblem(http.StatusNotFound, problems.NoPath); !strings.Contains(p.Detail, "/openapi.json on the admin port") {
-			t.Errorf("%s: it does not say where to look: %s", path, p.Detail)
+			t.Errorf("%s returned the detail %q, want it to refer to /openapi.json", path, p.Detail)
 		}
 	}
 	for path, allow := range map[string]string{
@@ -180,28 +178,28 @@ func TestNoRoute(t *testing.T) {
 	}
 }
 
-// TestRequestID: a sane id is taken over, anything else is replaced.
+// TestRequestID checks that a valid Request-Id is kept, and that any other is replaced with a generated one.
 func TestRequestID(t *testing.T) {
 	h := newHarness(t)
 	for _, id := range []string{"a", "AZaz09-_.:/+=", strings.Repeat("x", 128)} {
 		if a := h.do("GET", "/v1/cluster", "", "Request-Id: "+id); a.Header.Get(headerRequestID) != id {
-			t.Errorf("%q became %q", id, a.Header.Get(headerRequestID))
+			t.Errorf("the request ID %q was returned as %q, want it unchanged", id, a.Header.Get(headerRequestID))
 		}
 	}
 	seen := make(map[string]bool)
 	for _, id := range []string{"", "a b", "é", `"x"`, "<b>", "$(x)", strings.Repeat("x", 129)} {
 		got := h.do("GET", "/v1/nothing", "", "Request-Id: "+id).Header.Get(headerRequestID)
 		if got == id || len(got) < 20 || !validRequestID(got) || seen[got] {
-			t.Errorf("%q became %q", id, got)
+			t.Errorf("the request ID %q was returned as %q, want a newly generated ID", id, got)
 		}
 		seen[got] = true
 	}
 	if a := h.do("GET", "/v1/cluster", "", "Request-Id: a", "Request-Id: b"); len(a.Header.Get(headerRequestID)) < 20 {
-		t.Error("one of two ids was taken")
+		t.Error("one of two Request-Id headers was used, want a generated ID")
 	}
 }
 
-// TestTimeout: the header becomes the deadline of the router's call.
+// TestTimeout checks that X-Timeout-Ms sets the deadline of the handler's context.
 func TestTimeout(t *testing.T) {
 	h := newHarness(t)
 	for header, want := range map[string]time.Duration{"": 2 * time.Second, "30000": 30 * time.Second, "500": 500 * time.Millisecond} {
@@ -216,9 +214,8 @@ func TestTimeout(t *testing.T) {
 	}
 }
 
-// TestReserveDeadline: X-Timeout-Ms bounds a reservation with all its waiting.
-// Without it the router adds the usual time to what the body asks for, so it gets
-// no deadline.
+// TestReserveDeadline checks that X-Timeout-Ms limits a reserve request including its wait time. Without the
+// header, the handler sets no deadline, because the router adds the default timeout to wait_ms.
 func TestReserveDeadline(t *testing.T) {
 	h := newHarness(t)
 	for _, path := range []string{"/v1/reservations", "/v1/reservations/batch"} {
@@ -229,16 +226,16 @@ func TestReserveDeadline(t *testing.T) {
 		h.lastTimeout = 0
 		h.do("POST", path, body).wantStatus(h.successStatus(path))
 		if h.lastTimeout != 0 {
-			t.Errorf("%s: a deadline in %v", path, h.lastTimeout)
+			t.Errorf("%s without X-Timeout-Ms has a deadline in %v, want none", path, h.lastTimeout)
 		}
 		h.do("POST", path, body, "X-Timeout-Ms: 700").wantStatus(h.successStatus(path))
 		if d := h.lastTimeout; d <= 0 || d > 700*time.Millisecond {
-			t.Errorf("%s: a deadline in %v", path, d)
+			t.Errorf("%s has a deadline in %v, want at most 700 ms", path, d)
 		}
 	}
 }
 
-// successStatus is what a reservation or a batch is answered with.
+// successStatus returns the status of a successful reserve request or batch at path.
 func (h *harness) successStatus(path string) int {
 	if strings.HasSuffix(path, "batch") {
 		return http.StatusOK
@@ -246,23 +243,23 @@ func (h *harness) successStatus(path string) int {
 	return http.StatusCreated
 }
 
-// TestPanic: a panic is answered 500, counted, and logged once with the request's id.
+// TestPanic checks that a handler's panic returns status 500, is counted, and is logged once with the request ID.
 func TestPanic(t *testing.T) {
 	h := newHarness(t)
 	h.injectPanic = true
 	h.do("POST", "/v1/reservations", reserveOneDemo, "Request-Id: the-one").wantProblem(http.StatusInternalServerError, problems.Internal)
 	log := h.log.String()
 	if strings.Count(log, "\n") != 1 || !strings.Contains(log, "request_id=the-one") || !strings.Contains(log, "operation=reserve") || !strings.Contains(log, "harness_test.go") {
-		t.Errorf("log: %s", log)
+		t.Errorf("the log is %s, want one line with the request ID, the operation and the stack", log)
 	}
 	if panics, inFlight := metricValue(t, h.reg, "stockade_http_panics_total"), metricValue(t, h.reg, "stockade_http_in_flight"); panics != 1 || inFlight != 0 {
-		t.Errorf("%v panics counted, %v requests in flight", panics, inFlight)
+		t.Errorf("got %v panics and %v requests in flight, want 1 and 0", panics, inFlight)
 	}
 	h.injectPanic = false
 	h.do("POST", "/v1/reservations", reserveOneDemo).wantStatus(http.StatusCreated)
 }
 
-// metricValue reads a metric without labels.
+// metricValue returns the value of a counter or gauge without labels.
 func metricValue(t *testing.T, reg *prometheus.Registry, name string) float64 {
 	t.Helper()
 	families, err := reg.Gather()
@@ -279,8 +276,7 @@ func metricValue(t *testing.T, reg *prometheus.Registry, name string) float64 {
 	return 0
 }
 
-// TestPanicAfterTheHeader: when half an answer is out, only the end of the
-// connection can tell.
+// TestPanicAfterTheHeader checks that a panic after the response has begun aborts the connection.
 func TestPanicAfterTheHeader(t *testing.T) {
 	reg := newRegistry()
 	m := NewMetrics(reg)
@@ -292,21 +288,21 @@ func TestPanicAfterTheHeader(t *testing.T) {
 	defer func() {
 		checkAbort(t, recover())
 		if metricValue(t, reg, "stockade_http_in_flight") != 0 || metricValue(t, reg, "stockade_http_panics_total") != 1 {
-			t.Error("the panic was not counted, or the request still is")
+			t.Error("the panic was not counted, or the request still counts as in flight")
 		}
 	}()
 	a.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/half", nil))
 }
 
-// checkAbort wants a handler to have ended its connection.
+// checkAbort checks that a recovered panic is http.ErrAbortHandler.
 func checkAbort(t *testing.T, fault any) {
 	t.Helper()
 	if err, ok := fault.(error); !ok || !errors.Is(err, http.ErrAbortHandler) {
-		t.Errorf("recovered %v", fault)
+		t.Errorf("recovered %v, want http.ErrAbortHandler", fault)
 	}
 }
 
-// TestAbort: a handler may end its connection, which is no fault.
+// TestAbort checks that a handler can abort its connection without that being logged or counted as a panic.
 func TestAbort(t *testing.T) {
 	reg := newRegistry()
 	m := NewMetrics(reg)
@@ -317,13 +313,13 @@ func TestAbort(t *testing.T) {
 	defer func() {
 		checkAbort(t, recover())
 		if log.Len() != 0 || metricValue(t, reg, "stockade_http_panics_total") != 0 {
-			t.Errorf("counted or logged: %q", &log)
+			t.Errorf("the abort was counted as a panic or logged: %q", &log)
 		}
 	}()
 	newPortHandler(Config{Metrics: m, Log: slog.New(slog.NewTextHandler(&log, nil))}, routes).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/abort", nil))
 }
 
-// TestCrossOrigin: a page of another origin can't change anything.
+// TestCrossOrigin checks that a web page from another origin can read but not write.
 func TestCrossOrigin(t *testing.T) {
 	h := newHarness(t)
 	h.do("POST", "/v1/skus/demo/pause", "", "Sec-Fetch-Site: cross-site").wantProblem(http.StatusForbidden, problems.CrossOrigin)
@@ -344,28 +340,28 @@ func TestProbes(t *testing.T) {
 	var ready api.Readiness
 	h.do("GET", "/readyz?verbose=1", "").wantStatus(http.StatusOK).decode(&ready)
 	if !ready.Ready || len(ready.Shards) != 1 {
-		t.Errorf("got %+v", ready)
+		t.Errorf("the verbose readiness is %+v, want ready with one shard", ready)
 	}
 	h.health.live, h.health.started = errors.New("the disk can't be written"), false
 	h.health.ready = api.Readiness{Shards: []api.ShardReadiness{
 		{Shard: 0, Ready: true}, {Shard: 1, Missing: "no leader", Since: api.Time(fakeNow)}, {Shard: 2, Missing: "catching up"},
 	}}
 	if p := h.do("GET", "/livez", "").wantProblem(http.StatusServiceUnavailable, problems.NotLive); !strings.Contains(p.Detail, "the disk can't be written") {
-		t.Errorf("detail %q", p.Detail)
+		t.Errorf("the detail is %q, want it to contain the liveness error", p.Detail)
 	}
 	h.do("GET", "/startupz", "").wantProblem(http.StatusServiceUnavailable, problems.NotReady)
 	p := h.do("GET", "/readyz", "").wantProblem(http.StatusServiceUnavailable, problems.NotReady)
 	if !strings.HasPrefix(p.Detail, "Shard 1: no leader (since 2026-09-21T14:13:20.123Z). Other shards that are not ready: 1.") || p.Shards != nil {
-		t.Errorf("got %+v", p)
+		t.Errorf("got %+v, want a detail that names shard 1 and no shard list", p)
 	}
 	if p := h.do("GET", "/readyz?verbose=1", "").wantProblem(http.StatusServiceUnavailable, problems.NotReady); !slices.Equal(p.Shards, h.health.ready.Shards) {
-		t.Errorf("got %+v", p)
+		t.Errorf("the verbose response is %+v, want the shards %+v", p, h.health.ready.Shards)
 	}
 	h.health.ready = api.Readiness{}
 	h.do("GET", "/readyz", "").wantProblem(http.StatusServiceUnavailable, problems.NotReady)
 }
 
-// TestMetricsAndProfilePages covers the handlers that write their answer themselves.
+// TestMetricsAndProfilePages covers the admin port's handlers that write their own response.
 func TestMetricsAndProfilePages(t *testing.T) {
 	h := newHarness(t)
 	h.do("POST", "/v1/reservations", reserveOneDemo).wantStatus(http.StatusCreated)
@@ -382,7 +378,7 @@ func TestMetricsAndProfilePages(t *testing.T) {
 		}
 	}
 	if problems, err := promlint.New(strings.NewReader(page)).Lint(); err != nil || len(problems) != 0 {
-		t.Errorf("%v %v", problems, err)
+		t.Errorf("promlint returned %v and error %v, want no problems", problems, err)
 	}
 	for _, path := range []string{"/debug/pprof/", "/debug/pprof/goroutine?debug=1", "/debug/pprof/cmdline", "/debug/pprof/symbol"} {
 		if a := h.do("GET", path, "").wantStatus(http.StatusOK); len(a.body) == 0 {
@@ -391,7 +387,7 @@ func TestMetricsAndProfilePages(t *testing.T) {
 	}
 }
 
-// TestClientGone: when the client leaves, the operation ends with it.
+// TestClientGone checks that a pending operation ends when its client disconnects.
 func TestClientGone(t *testing.T) {
 	h := newHarness(t)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -36,25 +36,25 @@ func TestPutSKU(t *testing.T) {
 	}
 	put := h.lastCommand().(*allocator.PutSKU)
 	if put.Policy != want || put.OnHand != 500 || !put.IfNoneMatch || put.IfMatch != 0 || put.SKU != "new.sku:1_a-B" {
-		t.Errorf("the shard got %+v", put)
+		t.Errorf("the shard received %+v, want a creation with 500 units and the policy %+v", put, want)
 	}
 	metadata := `{"a":"A/","o":{},"z":[1,2.50,12345678901234567890]}`
 	if string(put.Metadata) != metadata || string(s.Metadata) != metadata {
-		t.Errorf("metadata %s, %s", put.Metadata, s.Metadata)
+		t.Errorf("the shard received the metadata %s and the response has %s, want %s in both", put.Metadata, s.Metadata, metadata)
 	}
 	if a.Header.Get("ETag") != `"1"` || s.Version != 1 || s.OnHand != 500 || s.MaxPerBuyer != 2 || s.LateConfirm != api.LateConfirmReject ||
 		s.SaleStartsAt != api.TimeOf(starts) || !s.Watch || s.Paused {
-		t.Errorf("got %+v, ETag %s", s, a.Header.Get("ETag"))
+		t.Errorf("got %+v with ETag %s, want version 1 with the request's stock and policy", s, a.Header.Get("ETag"))
 	}
 
 	a = h.do("PUT", "/v1/skus/new.sku:1_a-B", `{}`, `If-Match: "1"`)
 	a.wantStatus(http.StatusOK).decode(&s)
 	defaults := allocator.Policy{DefaultTTL: allocator.DefaultTTL, MaxTTL: allocator.MaxTTL}
 	if put := h.lastCommand().(*allocator.PutSKU); put.Policy != defaults || put.HasOnHand || put.Metadata != nil || put.IfMatch != 1 {
-		t.Errorf("the shard got %+v", put)
+		t.Errorf("the shard received %+v, want only the default policy and If-Match 1", put)
 	}
 	if a.Header.Get("ETag") != `"2"` {
-		t.Errorf("ETag %s", a.Header.Get("ETag"))
+		t.Errorf("the ETag is %s, want version 2", a.Header.Get("ETag"))
 	}
 	for _, present := range []string{`*`, `W/"3"`, `"1", W/"4" ,"2"`} {
 		h.do("PUT", "/v1/skus/new.sku:1_a-B", `{}`, `If-Match: `+present).wantStatus(http.StatusOK)
@@ -64,17 +64,17 @@ func TestPutSKU(t *testing.T) {
 	h.do("PUT", "/v1/skus/none", `{"on_hand":1}`, `If-Match: *`).wantProblem(http.StatusBadRequest, problems.Invalid)
 	h.do("PUT", "/v1/skus/demo", `{"on_hand":1}`).wantProblem(http.StatusConflict, "sku-exists")
 	if p := h.do("PUT", "/v1/skus/demo", `{}`, `If-Match: "7"`).wantProblem(http.StatusPreconditionFailed, "precondition-failed"); !strings.Contains(p.Detail, "use a new key") {
-		t.Errorf("detail %q", p.Detail)
+		t.Errorf("the detail is %q, want advice to use a new key", p.Detail)
 	}
 	if p := h.do("PUT", "/v1/skus/demo", `{"on_hand":1}`, `If-None-Match: *`).wantProblem(http.StatusPreconditionFailed, "precondition-failed"); !strings.HasPrefix(p.Detail, "SKU demo already exists") || p.SKU != "demo" {
-		t.Errorf("detail %q, SKU %q", p.Detail, p.SKU)
+		t.Errorf("got the detail %q for SKU %q, want it to say that demo already exists", p.Detail, p.SKU)
 	}
 	if p := h.do("PUT", "/v1/skus/none", `{}`).wantProblem(http.StatusNotFound, "sku-not-found"); !strings.Contains(p.Detail, "set on_hand") {
-		t.Errorf("detail %q", p.Detail)
+		t.Errorf("the detail is %q, want advice to set on_hand", p.Detail)
 	}
 }
 
-// TestPutDoesNotDropSaleStart: a PUT of a limit does not open a sale that is to open later, unless it says what it replaces.
+// TestPutDoesNotDropSaleStart checks that a PUT without If-Match cannot remove a future sale start.
 func TestPutDoesNotDropSaleStart(t *testing.T) {
 	h := newHarness(t)
 	const limit = `{"max_per_buyer":2}`
@@ -84,10 +84,10 @@ func TestPutDoesNotDropSaleStart(t *testing.T) {
 	later("demo2")
 	p := h.do("PUT", "/v1/skus/demo2", limit).wantProblem(http.StatusConflict, "sale-start-dropped")
 	if !strings.Contains(p.Detail, "2999-01-01") || !strings.Contains(p.Detail, "PATCH") || !strings.Contains(p.Detail, "If-Match") {
-		t.Error(p.Detail)
+		t.Errorf("the detail is %q, want it to name the start time, PATCH and If-Match", p.Detail)
 	}
 	h.do("PUT", "/v1/skus/demo2", `{"sale_starts_at":"2026-01-01T00:00:00Z"}`).wantStatus(http.StatusOK)
-	h.do("PUT", "/v1/skus/demo2", limit).wantStatus(http.StatusOK) // it is open
+	h.do("PUT", "/v1/skus/demo2", limit).wantStatus(http.StatusOK) // The sale has already started.
 	for i, ifMatch := range []string{`*`, `"1"`} {
 		sku := "later" + strconv.Itoa(i)
 		later(sku)
@@ -95,32 +95,32 @@ func TestPutDoesNotDropSaleStart(t *testing.T) {
 	}
 }
 
-// TestPutDefaults covers the default TTL when only the longest is given.
+// TestPutDefaults checks that the default TTL is capped if the request sets only the maximum TTL.
 func TestPutDefaults(t *testing.T) {
 	h := newHarness(t)
 	h.do("PUT", "/v1/skus/short", `{"on_hand":0,"max_ttl_seconds":60}`).wantStatus(http.StatusCreated)
 	if p := h.lastCommand().(*allocator.PutSKU).Policy; p.DefaultTTL != 60_000 || p.MaxTTL != 60_000 {
-		t.Errorf("got %+v", p)
+		t.Errorf("the policy is %+v, want a default and maximum TTL of 60 s", p)
 	}
 }
 
-// TestPatchSKU: a merge patch changes what it names and nothing else, and null resets.
+// TestPatchSKU checks that a merge patch changes only the fields that it names, and that null resets a field.
 func TestPatchSKU(t *testing.T) {
 	h := newUpgradedHarness(t)
-	// Every field that PUT takes but on_hand, with another value than the default.
+	// full has a non-default value for every field of PUT except on_hand and components.
 	full := map[string]any{
 		"safety_stock": 5.0, "backorder_limit": 3.0, "expected_at": "2026-12-01T00:00:00.000Z", "low_at": 20.0, "max_per_reservation": 4.0, "max_per_buyer": 2.0, "default_ttl_seconds": 60.0, "max_ttl_seconds": 120.0,
 		"limit_group": "Tees", "max_hold_seconds": 900.0, "late_confirm": "reject", "sale_starts_at": "2026-11-27T18:00:00.000Z", "sale_ends_at": "2026-11-28T18:00:00.000Z", "watch": true, "require_token": true, "buyer_required": true,
 		"metadata": map[string]any{"a": 1.0, "b": map[string]any{"c": "d", "e": 2.0}},
 	}
 	for name := range fieldNames(api.PutSKURequest{}) {
-		if _, ok := full[name]; !ok && name != "on_hand" && name != "components" { // see TestBundles
+		if _, ok := full[name]; !ok && name != "on_hand" && name != "components" { // TestBundles covers components.
 			t.Errorf("%s is not tested", name)
 		}
 	}
 	body, _ := json.Marshal(full)
 	h.do("PUT", "/v1/skus/demo", string(body)).wantStatus(http.StatusOK)
-	// shown is what GET says of those fields.
+	// shown returns the values that GET reports for those fields.
 	shown := func() map[string]any {
 		var all map[string]any
 		h.do("GET", "/v1/skus/demo", "").wantStatus(http.StatusOK).decode(&all)
@@ -137,12 +137,13 @@ func TestPatchSKU(t *testing.T) {
 			body string
 			want any
 		}{{"null", defaults[name]}, {string(value), was}} {
-			if name == "max_per_buyer" && patch.body == "null" { // limit_group needs it
+			if name == "max_per_buyer" && patch.body == "null" { // limit_group requires a limit.
 				patch.body, patch.want = "1", 1.0
 			}
 			h.do("PATCH", "/v1/skus/demo", `{"`+name+`":`+patch.body+`}`, "Content-Type: application/merge-patch+json").wantStatus(http.StatusOK)
 			want := maps.Clone(full)
-			if want[name] = patch.want; patch.want == nil {
+			want[name] = patch.want
+			if patch.want == nil {
 				delete(want, name)
 			}
 			if got := shown(); !reflect.DeepEqual(got, want) {
@@ -153,11 +154,12 @@ func TestPatchSKU(t *testing.T) {
 	var s api.SKU
 	h.do("PATCH", "/v1/skus/demo", `{"metadata":{"a":null,"b":{"c":12345678901234567890,"<":1.50,"x":{"y":null}}}}`).wantStatus(http.StatusOK).decode(&s)
 	if got := string(s.Metadata); got != `{"b":{"<":1.50,"c":12345678901234567890,"e":2,"x":{}}}` {
-		t.Errorf("metadata %s", got)
+		t.Errorf("the metadata is %s, want the merged object with its numbers as written", got)
 	}
 }
 
-// TestPatchIsValidatedAgainstCurrentPolicy: what fits only the policy that is there is checked against it.
+// TestPatchIsValidatedAgainstCurrentPolicy checks that a patch is rejected if the policy would be invalid after
+// applying it.
 func TestPatchIsValidatedAgainstCurrentPolicy(t *testing.T) {
 	h := newHarness(t)
 	for patch, where := range map[string]string{
@@ -169,21 +171,21 @@ func TestPatchIsValidatedAgainstCurrentPolicy(t *testing.T) {
 		version := h.skuVersion("demo")
 		p := h.do("PATCH", "/v1/skus/demo", patch).wantProblem(http.StatusBadRequest, problems.Invalid)
 		if got := errorLocations(t, p.Errors); !slices.Equal(got, []string{where}) || h.skuVersion("demo") != version {
-			t.Errorf("%.40s: faults at %q, want %q", patch, got, where)
+			t.Errorf("%.40s: got errors at %q, want %q and an unchanged version", patch, got, where)
 		}
 	}
 	h.do("PATCH", "/v1/skus/demo", `{}`, `If-Match: "99"`).wantProblem(http.StatusPreconditionFailed, "precondition-failed")
 	h.do("PATCH", "/v1/skus/none", `{}`).wantProblem(http.StatusNotFound, "sku-not-found")
 }
 
-// skuVersion is that of a SKU's policy.
+// skuVersion returns the version of a SKU's policy.
 func (h *harness) skuVersion(sku string) uint64 {
 	var s api.SKU
 	h.do("GET", "/v1/skus/"+sku, "").wantStatus(http.StatusOK).decode(&s)
 	return s.Version
 }
 
-// TestGetSKU covers reading a SKU: its fields have the names that PUT takes.
+// TestGetSKU reads a SKU, and checks that the response has every field that PUT accepts.
 func TestGetSKU(t *testing.T) {
 	h := newHarness(t)
 	for _, query := range []string{"", "?consistency=strong"} {
@@ -191,14 +193,14 @@ func TestGetSKU(t *testing.T) {
 		a := h.do("GET", "/v1/skus/demo"+query, "")
 		a.wantStatus(http.StatusOK).decode(&s)
 		if s.SKU != "demo" || s.Available != 1000 || len(s.Buckets) != 1 || s.AsOf == 0 || a.Header.Get("ETag") != `"1"` {
-			t.Errorf("got %+v", s)
+			t.Errorf("got %+v, want demo at version 1 with 1000 available in one bucket", s)
 		}
 	}
 	h.do("GET", "/v1/skus/none", "").wantProblem(http.StatusNotFound, "sku-not-found")
 	shown, taken := fieldNames(api.SKU{}), fieldNames(api.PutSKURequest{})
 	for name := range taken {
 		if !shown[name] {
-			t.Errorf("GET does not show %s, which PUT takes", name)
+			t.Errorf("GET does not return %s, which PUT accepts", name)
 		}
 	}
 }
@@ -220,23 +222,23 @@ func TestStockChanges(t *testing.T) {
 	var s api.SKU
 	h.do("POST", "/v1/skus/demo/restock", `{"quantity":5,"reference":"d"}`, "Idempotency-Key: r").wantStatus(http.StatusOK).decode(&s)
 	if s.OnHand != 1005 {
-		t.Errorf("on_hand %d", s.OnHand)
+		t.Errorf("after the restock, on_hand is %d, want 1005", s.OnHand)
 	}
 	h.do("POST", "/v1/skus/demo/adjust", `{"delta":-5,"reason":"damaged"}`).wantStatus(http.StatusOK).decode(&s)
 	if s.OnHand != 1000 {
-		t.Errorf("on_hand %d", s.OnHand)
+		t.Errorf("after the adjustment, on_hand is %d, want 1000", s.OnHand)
 	}
 	p := h.do("POST", "/v1/skus/mug/adjust", `{"delta":-11,"reason":"lost"}`).wantProblem(http.StatusConflict, "below-reserved")
 	if *p.Requested != 11 || *p.Available != 10 {
-		t.Errorf("got %+v", p)
+		t.Errorf("got %+v, want 11 requested and 10 available", p)
 	}
 	h.do("POST", "/v1/skus/demo/pause", "").wantStatus(http.StatusOK).decode(&s)
 	if !s.Paused {
-		t.Error("not paused")
+		t.Error("the SKU is not paused after /pause")
 	}
 	h.do("POST", "/v1/skus/demo/resume", "{}").wantStatus(http.StatusOK).decode(&s)
 	if s.Paused {
-		t.Error("not resumed")
+		t.Error("the SKU is still paused after /resume")
 	}
 	for _, path := range []string{"restock", "adjust", "pause", "resume"} {
 		body := map[string]string{"restock": `{"quantity":1}`, "adjust": `{"delta":1,"reason":"x"}`}[path]
@@ -244,8 +246,9 @@ func TestStockChanges(t *testing.T) {
 	}
 }
 
-// TestChangesReportWhenTheyTakeEffect: a change of policy or state says since when all
-// shards go by it, or which do not yet. Then the SKU can't be read back, and the change is a success all the same.
+// TestChangesReportWhenTheyTakeEffect checks that the response to a policy change or a pause says when all shards
+// applied it, or which shards have not. In the second case, the SKU cannot be read back, but the request still
+// succeeds.
 func TestChangesReportWhenTheyTakeEffect(t *testing.T) {
 	h := newHarness(t)
 	anchor := allocator.Anchor("demo", shardCount)
@@ -255,55 +258,57 @@ func TestChangesReportWhenTheyTakeEffect(t *testing.T) {
 		var sku api.SKU
 		h.do(row.method, row.path, row.body).wantStatus(http.StatusOK).decode(&sku)
 		if sku.EffectiveAt == 0 || sku.PendingShards != nil {
-			t.Errorf("%s: %+v", row.path, sku.Effect)
+			t.Errorf("%s returned %+v, want an effective time and no pending shards", row.path, sku.Effect)
 		}
 		h.shards.SetDown(h.shards.Leader(anchor+1), true)
 		var v api.SKUVersion
 		a := h.do(row.method, row.path, row.body, "X-Timeout-Ms: 100").wantStatus(http.StatusOK)
 		a.decode(&v)
 		if !slices.Equal(v.PendingShards, []int{int(anchor+1) % shardCount}) || bytes.Contains(a.body, []byte("effective_at")) || a.Header.Get("ETag") != `"`+strconv.FormatUint(v.Version, 10)+`"` {
-			t.Errorf("%s with shards that can't be asked: %s", row.path, a.body)
+			t.Errorf("%s with an unreachable shard returned %s, want that shard as pending, no effective_at and a matching ETag", row.path, a.body)
 		}
 		h.shards.SetDown(h.shards.Leader(anchor+1), false)
 	}
 	var sku api.SKU
 	h.do("GET", "/v1/skus/demo", "").wantStatus(http.StatusOK).decode(&sku)
 	if sku.EffectiveAt != 0 || sku.PendingShards != nil {
-		t.Errorf("nothing was changed: %+v", sku.Effect)
+		t.Errorf("a GET returned %+v, want no effective time and no pending shards", sku.Effect)
 	}
 }
 
-// TestListSKUs covers pages.
+// TestListSKUs covers paging and the optional available field.
 func TestListSKUs(t *testing.T) {
 	h := newHarness(t)
 	var p api.SKUPage
 	h.do("GET", "/v1/skus", "").wantStatus(http.StatusOK).decode(&p)
 	if len(p.Data) != 2 || p.NextCursor != nil {
-		t.Errorf("got %+v", p)
+		t.Errorf("got %+v, want 2 SKUs and no next cursor", p)
 	}
 	h.do("GET", "/v1/skus?limit=1", "").wantStatus(http.StatusOK).decode(&p)
 	if len(p.Data) != 1 || p.NextCursor == nil {
-		t.Errorf("got %+v", p)
+		t.Errorf("with limit=1: got %+v, want 1 SKU and a next cursor", p)
 	}
 	if p.Data[0].Available != nil {
-		t.Errorf("a list that was not asked for it has available: %+v", p.Data[0])
+		t.Errorf("got %+v, want no available field without with=available", p.Data[0])
 	}
-	h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":10}`).wantStatus(http.StatusCreated) // sold out is not unknown
+	// A sold-out SKU must show 0, not omit the field.
+	h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":10}`).wantStatus(http.StatusCreated)
 	h.do("GET", "/v1/skus?with=available", "").wantStatus(http.StatusOK).decode(&p)
 	for i, want := range []int64{1000, 0} {
 		if got := p.Data[i].Available; got == nil || *got != want {
-			t.Errorf("%s has %v for sale, want %d", p.Data[i].SKU, got, want)
+			t.Errorf("%s has %v available, want %d", p.Data[i].SKU, got, want)
 		}
 	}
 	h.shards.SetDown("n2", true)
 	h.do("GET", "/v1/skus?with=available", "", "X-Timeout-Ms: 50").wantProblem(http.StatusServiceUnavailable, problems.ShardUnavailable)
 	bad := h.do("GET", "/v1/skus?cursor=bad", "").wantProblem(http.StatusBadRequest, problems.Invalid)
 	if got := errorLocations(t, bad.Errors); got[0] != "parameter cursor" {
-		t.Errorf("faults at %q", got)
+		t.Errorf("got errors at %q, want one at the parameter cursor", got)
 	}
 }
 
-// TestGetAndResetBuyer covers what a buyer's limit counts. A buyer may be called anything.
+// TestGetAndResetBuyer reads and resets the units that count toward a per-buyer limit. A buyer ID may contain any
+// characters.
 func TestGetAndResetBuyer(t *testing.T) {
 	h := newHarness(t)
 	h.do("PATCH", "/v1/skus/demo", `{"max_per_buyer":5}`).wantStatus(http.StatusOK)
@@ -314,7 +319,7 @@ func TestGetAndResetBuyer(t *testing.T) {
 		t.Errorf("got %+v, want %+v", b, want)
 	}
 	if a := h.do("DELETE", "/v1/skus/demo/buyers/ann", "").wantStatus(http.StatusNoContent); len(a.body) != 0 || a.Header.Get("Content-Type") != "" {
-		t.Errorf("%v %q", a.Header, a.body)
+		t.Errorf("the 204 response has the headers %v and the body %q, want no body and no Content-Type", a.Header, a.body)
 	}
 	for _, method := range []string{"GET", "DELETE"} {
 		h.do(method, "/v1/skus/none/buyers/ann", "").wantProblem(http.StatusNotFound, "sku-not-found")
@@ -323,7 +328,8 @@ func TestGetAndResetBuyer(t *testing.T) {
 	}
 }
 
-// TestStockReconciliation covers the figures of an audit: in - out = held + sold.
+// TestStockReconciliation checks the figures of a stock reconciliation. On each shard, in - out must equal held +
+// sold.
 func TestStockReconciliation(t *testing.T) {
 	h := newHarness(t)
 	id := h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":10}`).wantReservation(http.StatusCreated).ID
@@ -333,42 +339,46 @@ func TestStockReconciliation(t *testing.T) {
 	h.do("GET", "/v1/skus/demo/audit", "").wantStatus(http.StatusOK).decode(&a)
 	sold := int64(0)
 	for _, s := range a.Shards {
-		if sold += s.Sold; s.In-s.Out != s.Held+s.Sold || s.Anchor != (s.Shard == int(allocator.Anchor("demo", shardCount))) || len(s.Hash) != 16 || s.Waiting != map[bool]int{true: 4}[s.Shard == 1] {
-			t.Errorf("got %+v", s)
+		sold += s.Sold
+		isAnchor := s.Shard == int(allocator.Anchor("demo", shardCount))
+		wantWaiting := map[bool]int{true: 4}[s.Shard == 1]
+		if s.In-s.Out != s.Held+s.Sold || s.Anchor != isAnchor || len(s.Hash) != 16 || s.Waiting != wantWaiting {
+			t.Errorf("got the shard %+v, want balanced figures, a hash, anchor %t and %d waiting", s, isAnchor, wantWaiting)
 		}
 	}
 	if !a.Balanced || a.SoldOut || len(a.Shards) != shardCount || sold != 4 || a.OnHand != 1000 || a.Committed != 4 {
-		t.Errorf("got %+v", a)
+		t.Errorf("got %+v, want a balanced reconciliation of all shards with 1000 on hand and 4 committed", a)
 	}
 	h.do("GET", "/v1/skus/none/audit", "").wantProblem(http.StatusNotFound, "sku-not-found")
 }
 
-// TestCluster covers the cluster's document, which has the retention.
+// TestCluster checks the cluster status, including the retention period and a shard without a leader.
 func TestCluster(t *testing.T) {
 	h := newHarness(t)
-	h.shards.SetDown("n2", true) // leads shard 1
+	h.shards.SetDown("n2", true) // n2 leads shard 1.
 	var c api.Cluster
 	a := h.do("GET", "/v1/cluster", "").wantStatus(http.StatusOK)
 	a.decode(&c)
 	if c.ClusterID != "c-1" || c.RetentionSeconds != 900 || c.FailureTolerance != 0 || *c.Shards[0].Leader != "n1" || c.Shards[1].Leader != nil || len(c.Shards[0].Replicas) != 2 {
-		t.Errorf("got %+v", c)
+		t.Errorf("got %+v, want cluster c-1 with a retention period of 900 s, no failure tolerance and no leader for shard 1", c)
 	}
 	if !bytes.Contains(a.body, []byte(`"leader":null`)) {
-		t.Errorf("a shard without a leader: %s", a.body)
+		t.Errorf("got %s, want a null leader for shard 1", a.body)
 	}
 }
 
-// TestNodes covers the list of nodes that clients of the data port follow.
+// TestNodes checks the node list that clients of the data port use for discovery.
 func TestNodes(t *testing.T) {
 	h := newHarness(t)
 	var l api.NodeList
 	h.do("GET", "/v1/nodes", "").wantStatus(http.StatusOK).decode(&l)
 	if want := (api.NodeAddress{ID: "n1", HTTP: "http-n1", Alive: true}); l.ClusterID != "c-1" || len(l.Nodes) != 3 || l.Nodes[0] != want {
-		t.Errorf("got %+v", l)
+		t.Errorf("got %+v, want cluster c-1 with 3 nodes, the first being %+v", l, want)
 	}
 }
 
-// TestUnusualSKUNames: a SKU has the name that the shop gave it, however a client writes it in paths.
+// TestUnusualSKUNames checks that SKU names with special characters are preserved, however a client encodes them in
+// a path.
 func TestUnusualSKUNames(t *testing.T) {
 	h := newHarness(t)
 	h.members.cluster.Format = format.Newest
@@ -377,7 +387,7 @@ func TestUnusualSKUNames(t *testing.T) {
 		var sku api.SKU
 		h.do("PUT", at, `{"on_hand":5}`).wantStatus(http.StatusCreated).decode(&sku)
 		if sku.SKU != name {
-			t.Errorf("%q is made as %q", name, sku.SKU)
+			t.Errorf("the SKU %q was created as %q", name, sku.SKU)
 		}
 		line, _ := json.Marshal(name)
 		h.do("POST", "/v1/reservations", `{"sku":`+string(line)+`,"quantity":1}`).wantStatus(http.StatusCreated)
@@ -389,12 +399,12 @@ func TestUnusualSKUNames(t *testing.T) {
 	h.do("GET", "/v1/skus/Mu\u0308tze-M", "").wantStatus(http.StatusOK)
 	h.do("GET", "/v1/skus?prefix=TEE%20", "").wantStatus(http.StatusOK)
 
-	h.members.cluster.Format = format.First // a node of the first release would not start with them
+	h.members.cluster.Format = format.First // A node of the first release could not load such names.
 	for _, path := range []string{"/v1/skus/SET%232", "/v1/skus/" + api.SKUSegment("SET#2")} {
 		h.do("GET", path, "").wantProblem(http.StatusBadRequest, problems.Invalid)
 	}
 	h.do("POST", "/v1/reservations", `{"sku":"SET#2","quantity":1}`).wantProblem(http.StatusBadRequest, problems.Invalid)
 	if s := h.importFile("", "sku,on_hand\nA 1,5\nB,5\n"); s.Created != 1 || s.Refused != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("the import returned %+v, want 1 created and 1 rejected", s)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// invalidRequestCase is a request that must be answered 400: where lists the places of the
-// faults, as pointers, "header X" or "parameter x".
+// invalidRequestCase is a request that must get status 400. wantErrorsAt lists the expected error locations, each
+// as a JSON Pointer, "header X" or "parameter x".
 type invalidRequestCase struct {
 	name         string
 	body         string
@@ -21,8 +21,8 @@ type invalidRequestCase struct {
 	headers      []string
 }
 
-// TestInvalidReserveRequests has a row for everything that can be wrong with the body or
-// the headers of a reservation. Nothing of it may reach the router.
+// TestInvalidReserveRequests covers every kind of error in the body and the headers of a reserve request. No such
+// request may reach a shard.
 func TestInvalidReserveRequests(t *testing.T) {
 	long := strings.Repeat("x", 300)
 	line := `{"sku":"demo","quantity":1}`
@@ -109,7 +109,7 @@ func TestInvalidReserveRequests(t *testing.T) {
 	checkInvalidRequests(t, "POST", "/v1/reservations", rows)
 }
 
-// checkInvalidRequests sends each row and checks the places of its faults.
+// checkInvalidRequests sends each case, and checks the locations of its errors.
 func checkInvalidRequests(t *testing.T, method, path string, rows []invalidRequestCase) {
 	t.Helper()
 	for _, row := range rows {
@@ -132,24 +132,25 @@ func checkInvalidRequests(t *testing.T, method, path string, rows []invalidReque
 	}
 }
 
-// checkInvalidRequest sends a request that is answered 400 and reaches nothing.
+// checkInvalidRequest sends a request, and checks that it gets status 400 with errors at the given locations and
+// reaches no shard.
 func (h *harness) checkInvalidRequest(r *http.Request, where []string) {
 	h.t.Helper()
 	p := h.send(r).wantProblem(http.StatusBadRequest, problems.Invalid)
 	if got := errorLocations(h.t, p.Errors); !slices.Equal(got, where) {
-		h.t.Errorf("faults at %q, want %q: %s", got, where, p.Detail)
+		h.t.Errorf("got errors at %q, want %q: %s", got, where, p.Detail)
 	}
 	if n := h.shardRequestCount() - 2; p.Retryable || n != 0 {
-		h.t.Errorf("retryable %v, the shards were asked %d times", p.Retryable, n)
+		h.t.Errorf("got retryable %v and %d shard requests, want false and 0", p.Retryable, n)
 	}
 }
 
-// errorLocations names where the faults are.
+// errorLocations returns the location of each error, in the notation of invalidRequestCase.
 func errorLocations(t testing.TB, errs []api.FieldError) (all []string) {
 	t.Helper()
 	for _, e := range errs {
 		if e.Detail == "" || strings.HasSuffix(e.Detail, ".") {
-			t.Errorf("a fault needs a detail without a full stop: %q", e.Detail)
+			t.Errorf("the error detail is %q, want a text without a final period", e.Detail)
 		}
 		switch {
 		case e.Header != "":
@@ -163,10 +164,9 @@ func errorLocations(t testing.TB, errs []api.FieldError) (all []string) {
 	return all
 }
 
-// unknownReservationID is a well-formed id of a reservation that does not exist.
+// unknownReservationID is a well-formed ID of a reservation that does not exist.
 var unknownReservationID = testIDCodec.Format(allocator.ReservationID{Shard: 2, Seq: 99})
 
-// TestInvalidRequestsToOtherEndpoints has rows for the other endpoints.
 func TestInvalidRequestsToOtherEndpoints(t *testing.T) {
 	at := "/v1/reservations/" + unknownReservationID
 	id := `"id":"` + unknownReservationID + `"`
@@ -259,7 +259,7 @@ func TestInvalidRequestsToOtherEndpoints(t *testing.T) {
 			h := newHarness(t)
 			p := h.do(row.method, row.path, row.body, row.headers...).wantProblem(http.StatusBadRequest, problems.Invalid)
 			if got := errorLocations(t, p.Errors); !slices.Equal(got, row.where) {
-				t.Errorf("faults at %q, want %q: %s", got, row.where, p.Detail)
+				t.Errorf("got errors at %q, want %q: %s", got, row.where, p.Detail)
 			}
 			if h.shardRequestCount() != 2 {
 				t.Error("the request reached a shard")

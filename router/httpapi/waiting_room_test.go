@@ -14,12 +14,12 @@ func TestPurchaseToken(t *testing.T) {
 	var made api.PurchaseToken
 	h.do("POST", "/v1/tokens", `{"sku":"demo","buyer_id":"ann"}`).wantStatus(http.StatusCreated).decode(&made)
 	if !strings.HasPrefix(made.Token, "pt_") || made.ExpiresAt == 0 {
-		t.Errorf("got %+v", made)
+		t.Errorf("got %+v, want a token that starts with pt_ and has an expiry", made)
 	}
 	h.do("POST", "/v1/tokens", `{"buyer_id":"ann"}`).wantProblem(http.StatusBadRequest, problems.Invalid)
 }
 
-// TestAdmission covers what a waiting room is told, for each state of a sale.
+// TestAdmission covers the admission response for each state of a sale.
 func TestAdmission(t *testing.T) {
 	for _, row := range []struct {
 		a     api.Availability
@@ -35,12 +35,12 @@ func TestAdmission(t *testing.T) {
 		{api.Availability{Status: api.SaleEnded}, 0, false},
 	} {
 		if got := toAPIAdmission(&row.a).(*api.Admission); got.Admit != row.admit || got.MoreLater != row.later {
-			t.Errorf("%+v: %+v", row.a, got)
+			t.Errorf("the availability %+v gives %+v, want admit %d and more_later %t", row.a, got, row.admit, row.later)
 		}
 	}
 	var got api.Admission
 	newHarness(t).do("GET", "/v1/skus/demo/admission", "").wantStatus(http.StatusOK).decode(&got)
 	if got.SKU != "demo" || got.Admit != 1000 || !got.MoreLater {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want demo with admit 1000 and more_later", got)
 	}
 }

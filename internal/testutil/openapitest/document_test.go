@@ -13,15 +13,14 @@ const sampleDocument = `{"paths":{"/a/{id}":{"get":{"responses":{
 	"schemas":{"A":{"type":"object","properties":{"n":{"type":"integer"}},"required":["n"]}},
 	"responses":{"NotFound":{"content":{"application/json":{"schema":{"type":"string"}}}}}}}`
 
-// TestCheckFindsEveryMismatch holds answers against a document that are wrong in one
-// way each, and right ones.
+// TestCheckFindsEveryMismatch checks valid responses, and responses that differ from the document in one way each.
 func TestCheckFindsEveryMismatch(t *testing.T) {
 	for _, tc := range []struct {
 		name            string
 		method, path    string
 		status          int
 		id, media, body string
-		want            string // in the error; empty: none
+		want            string // The error must contain it. If it is empty, no error is expected.
 	}{
 		{"right", "GET", "/a/{id}", 200, "r", "application/json", `{"n":1}`, ""},
 		{"right text", "GET", "/a/{id}", 200, "r", "text/plain", "x", ""},
@@ -60,7 +59,7 @@ func TestCheckFindsEveryMismatch(t *testing.T) {
 func TestParseRejectsInvalidDocuments(t *testing.T) {
 	for _, text := range []string{"{", "[]"} {
 		if _, err := Parse([]byte(text)); err == nil {
-			t.Errorf("%s was taken", text)
+			t.Errorf("Parse accepted %s, want an error", text)
 		}
 	}
 }

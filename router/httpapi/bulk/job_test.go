@@ -38,7 +38,7 @@ func TestStoredNames(t *testing.T) {
 	const wantChunk = `{"paused":true,"rules":{"low_at":1},"delta":2,"sum":"f","was":{"low_at":null},"version":3,` +
 		`"at":"1970-01-01T00:00:00.004Z","undone":true,"skus":["a&b"]}`
 	if got, err := json.Marshal(&p); string(got) != wantChunk {
-		t.Errorf("the format 5 piece is stored as\n%s (%v), want\n%s", got, err, wantChunk)
+		t.Errorf("the format 5 undo chunk is stored as\n%s (%v), want\n%s", got, err, wantChunk)
 	}
 }
 

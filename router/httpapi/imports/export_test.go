@@ -19,27 +19,33 @@ import (
 
 func isUnmappedColumn(c api.ImportColumn) bool { return c.Field == "" }
 
-// TestExportCanBeImported: what is exported is read again, whatever the name is, and no field of a SKU is forgotten.
+// TestExportCanBeImported checks that an exported row is read back unchanged for unusual SKU names, and that an
+// export has a column for every field of a SKU.
 func TestExportCanBeImported(t *testing.T) {
 	const exportedAt api.Time = 1_790_000_000_123
 	sku := api.SKU{Sums: api.Sums{Available: 95, OnHand: 130, Booked: 120, SafetyStock: 10}, Metadata: []byte(`{"a":"b;c","name":"Two  spaces"}`)}
 	sku.BackorderLimit, sku.LowAt = 5, 20
-	sku.MaxPerBuyer, sku.MaxTTLSeconds, sku.DefaultTTLSeconds, sku.LateConfirm = 2, 600, 60, api.LateConfirmReject
-	sku.SaleStartsAt, sku.Watch, sku.BuyerRequired = 1_790_000_000_000, true, true
+	sku.MaxPerBuyer = 2
+	sku.MaxTTLSeconds = 600
+	sku.DefaultTTLSeconds = 60
+	sku.LateConfirm = api.LateConfirmReject
+	sku.SaleStartsAt = 1_790_000_000_000
+	sku.Watch = true
+	sku.BuyerRequired = true
 	for _, name := range []string{"demo", "00417", "=1+1", "@a", `-5" "x`, "'tis", "12/5", "MAR-1", "TEE BLACK XL", "Mütze"} {
 		sku.SKU = name
 		var text strings.Builder
 		w := csv.NewWriter(&text)
-		w.Comma = ';' // as a German Excel saves it
+		w.Comma = ';' // German Excel saves CSV with semicolons.
 		if err := w.WriteAll([][]string{Headings(), Cells(&sku, exportedAt, time.FixedZone("", 3600))}); err != nil {
 			t.Fatal(err)
 		}
 		if formula := strings.Contains(text.String(), `="`); formula != strings.ContainsAny(name, "0=@-/'") {
-			t.Errorf("a spreadsheet may change %s", text.String())
+			t.Errorf("got %s, want the name protected only if a spreadsheet could change it", text.String())
 		}
 		f, err := stockfile.Read(strings.NewReader(text.String()), stockfile.Options{})
 		if err != nil || len(f.Rows) != 1 || len(f.Rows[0].Errors) > 0 || slices.ContainsFunc(f.Reading.Columns, isUnmappedColumn) {
-			t.Fatalf("%s: %+v, %v", text.String(), f, err)
+			t.Fatalf("reading %s returned %+v and error %v, want one valid row with all columns mapped", text.String(), f, err)
 		}
 		r := f.Rows[0]
 		if r.ExportedAt != exportedAt {
@@ -47,11 +53,11 @@ func TestExportCanBeImported(t *testing.T) {
 		}
 		var got api.ImportSKU
 		if err := json.Unmarshal(r.Finished(nil, false), &got); err != nil || got.SKU != name || *r.Units != 100 || *r.Counted != 130 || *r.Booked != 120 {
-			t.Errorf("%s: %s, %v", name, r.Finished(nil, false), err)
+			t.Errorf("%s was read as %s with error %v, want the same name, 100 units, 130 counted and 120 booked", name, r.Finished(nil, false), err)
 		}
 		want := api.PatchSKURequest{SafetyStock: 10, PolicyRequest: api.PolicyRequest(sku.Policy), Metadata: sku.Metadata}
 		if !reflect.DeepEqual(got.PatchSKURequest, want) {
-			t.Errorf("%s: %+v", name, got)
+			t.Errorf("%s was read as %+v, want the policy %+v", name, got, want)
 		}
 	}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[api.ImportSKU]()) {
@@ -61,7 +67,7 @@ func TestExportCanBeImported(t *testing.T) {
 	}
 }
 
-// TestTemplate fills it in as a merchandiser would: each of its headings means something.
+// TestTemplate fills in the template as a merchandiser would, and checks that an import recognizes every column.
 func TestTemplate(t *testing.T) {
 	var file bytes.Buffer
 	if err := Template(&file); err != nil {
@@ -78,10 +84,10 @@ func TestTemplate(t *testing.T) {
 	}
 	f, err := stockfile.Read(&file, stockfile.Options{Chosen: map[string]string{"time_zone": "Europe/Berlin"}})
 	if err != nil || slices.ContainsFunc(f.Reading.Columns, isUnmappedColumn) {
-		t.Fatal(f, err)
+		t.Fatalf("reading the template returned %+v and error %v, want all columns mapped", f, err)
 	}
 	const want = `{"sku":"00417","max_per_buyer":2,"max_per_reservation":1,"safety_stock":3,"sale_ends_at":"2031-01-05T23:00:00.000Z","sale_starts_at":"2031-01-05T19:00:00.000Z","metadata":{"name":"Lamp"},"on_hand":12}`
 	if got := strings.TrimSpace(string(f.Rows[0].Finished(nil, false))); got != want {
-		t.Error(got, f.Rows[0].Errors)
+		t.Errorf("the row was read as %s with errors %v, want %s", got, f.Rows[0].Errors, want)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"stockade/router/api"
 )
 
-// loadOpenAPI parses the OpenAPI document once.
+// loadOpenAPI returns the OpenAPI document, which it parses only once.
 var loadOpenAPI = sync.OnceValue(func() *openapitest.Document {
 	text, err := os.ReadFile("../openapi.json")
 	if err != nil {
@@ -31,7 +31,7 @@ var loadOpenAPI = sync.OnceValue(func() *openapitest.Document {
 	return doc
 })
 
-// TestOpenAPIHasTheLimits compares what the fields of bodies may hold with the schemas.
+// TestOpenAPIHasTheLimits compares the constraints of body fields with the schemas in the OpenAPI document.
 func TestOpenAPIHasTheLimits(t *testing.T) {
 	for _, body := range requestBodyTypes {
 		kind := reflect.TypeOf(body)
@@ -41,10 +41,11 @@ func TestOpenAPIHasTheLimits(t *testing.T) {
 
 func checkLimits(t *testing.T, o *objectSchema, pointer string) {
 	t.Helper()
-	_, pointer = loadOpenAPI().At(pointer) // which may be a reference
+	_, pointer = loadOpenAPI().At(pointer) // The schema may be a reference.
 	for _, f := range o.fields {
 		v, at := loadOpenAPI().At(pointer + "/properties/" + f.name)
-		if v == nil && slices.Contains([]string{"any_of", "split", "at_least"}, f.name) { // only carts have them
+		// Only cart lines have these fields.
+		if v == nil && slices.Contains([]string{"any_of", "split", "at_least"}, f.name) {
 			continue
 		}
 		schema, _ := v.(map[string]any)
@@ -55,7 +56,7 @@ func checkLimits(t *testing.T, o *objectSchema, pointer string) {
 			}
 			limited = true
 			if got := fmt.Sprint(cmp.Or(schema[bounds[0]], any(0)), " to ", schema[bounds[1]]); got != f.constraint.rangeText() {
-				t.Errorf("%s is %s, in the document %s", at, f.constraint.rangeText(), got)
+				t.Errorf("%s has the range %s in the code and %s in the document, want the same", at, f.constraint.rangeText(), got)
 			}
 		}
 		if !limited {
@@ -67,13 +68,14 @@ func checkLimits(t *testing.T, o *objectSchema, pointer string) {
 	}
 }
 
-// requestBodyTypes are the types of the bodies that requests have.
+// requestBodyTypes has a zero value of each body type that the tests cover.
 var requestBodyTypes = []any{
 	api.ReserveRequest{}, api.ReserveBatchRequest{}, api.ConfirmRequest{}, api.ExtendRequest{}, api.ExchangeRequest{}, api.ReturnRequest{}, api.ActionsRequest{}, api.PurchaseTokenRequest{},
 	api.PutSKURequest{}, api.PatchSKURequest{}, api.RestockRequest{}, api.AdjustRequest{}, api.PutTokenRequest{}, api.BulkRequest{}, api.UndoRequest{},
 }
 
-// TestWholeNumbersWrittenAsFloats: programs that have only floats write 5 as 5.0.
+// TestWholeNumbersWrittenAsFloats checks that 5.0 is accepted as 5, for languages that have only floating-point
+// numbers.
 func TestWholeNumbersWrittenAsFloats(t *testing.T) {
 	for text, want := range map[string]int64{"5.0": 5, "-5.000": -5, "1.2e3": 1200, "0.0": 0, "5.5": -1, "1e30": -1} {
 		var d Document
@@ -82,24 +84,24 @@ func TestWholeNumbersWrittenAsFloats(t *testing.T) {
 			got.Delta = -1
 		}
 		if got.Delta != want {
-			t.Errorf("%s is %d: %v", text, got.Delta, d.Errors)
+			t.Errorf("%s was decoded as %d with errors %v, want %d (-1 means an error)", text, got.Delta, d.Errors, want)
 		}
 	}
 }
 
-// The most that reading a body may take. An object in the metadata of a patch is two bytes or
-// more, and becomes a map: that took 38 for each. An item of a batch that is no object is two
-// bytes, and becomes one with an error: that took 290 for each.
+// These constants limit the memory for decoding a body. An object in the metadata of a patch can be two bytes long
+// and becomes a map, which was measured at 38 bytes per input byte. An invalid batch item can be two bytes long and
+// becomes a struct with an error, which was measured at 290.
 const (
 	bodyAllocPerByte, bodyAllocBase = 64, 64 << 10
 	batchAllocPerByte               = 512
 )
 
-// repeatItem repeats an item of a document, for what takes more memory than it is long.
+// repeatItem returns a list of 2,001 copies of item, for inputs that need more memory than their length.
 func repeatItem(item string) string { return strings.Repeat(item+",", 2000) + item }
 
-// FuzzBodies: whatever a body has, reading it neither panics nor takes much memory. What is
-// accepted means the same to encoding/json, and the OpenAPI document allows it.
+// FuzzBodies checks that decoding any body neither panics nor uses too much memory. An accepted body must decode to
+// the same value with encoding/json, and must match the OpenAPI document.
 func FuzzBodies(f *testing.F) {
 	for _, seed := range []string{
 		`{"sku":"demo","quantity":1}`, `{}`, ``, `{"lines":[{"sku":"a","quantity":1},{"sku":"a","quantity":2}],"ttl_seconds":5,"buyer_id":"b","reference":"r","wait_ms":1500}`,
@@ -128,14 +130,15 @@ func FuzzBodies(f *testing.F) {
 
 func checkRead(t *testing.T, kind reflect.Type, body []byte) {
 	t.Helper()
-	d, got, other := Document{Patch: kind.Name() == "PatchSKURequest"}, reflect.New(kind), reflect.New(kind)
+	d := Document{Patch: kind.Name() == "PatchSKURequest"}
+	got, other := reflect.New(kind), reflect.New(kind)
 	perByte := uint64(bodyAllocPerByte)
 	if f := kind.Field(0).Name; f == "Reservations" || f == "Actions" {
 		perByte = batchAllocPerByte
 	}
 	fuzzing.InProportion(t, body, perByte, bodyAllocBase, func() { d.Read(body, got.Interface()) })
 	if len(d.Errors) > maxFieldErrors {
-		t.Fatalf("%s: %d errors", kind, len(d.Errors))
+		t.Fatalf("%s has %d errors, want at most %d", kind, len(d.Errors), maxFieldErrors)
 	}
 	if len(d.Errors) != 0 || len(d.Refused) != 0 {
 		return
@@ -144,14 +147,14 @@ func checkRead(t *testing.T, kind reflect.Type, body []byte) {
 	strict.DisallowUnknownFields()
 	err := strict.Decode(other.Interface())
 	if typeErr, ok := errors.AsType[*stdjson.UnmarshalTypeError](err); ok && strings.HasPrefix(typeErr.Value, "number ") {
-		return // such as 5.0
+		return // encoding/json rejects whole numbers such as 5.0.
 	} else if err != nil {
-		t.Fatalf("encoding/json does not take %q: %v", body, err)
+		t.Fatalf("encoding/json rejects the accepted body %q: %v", body, err)
 	}
 	for _, v := range []reflect.Value{got, other} {
 		for _, object := range []string{"Metadata", "Rules"} {
 			if m := v.Elem().FieldByName(object); m.IsValid() {
-				m.SetZero() // it is brought into canonical form, or merged
+				m.SetZero() // The decoder canonicalizes or merges these fields.
 			}
 		}
 	}
@@ -159,7 +162,7 @@ func checkRead(t *testing.T, kind reflect.Type, body []byte) {
 		t.Fatalf("%q is read as %+v, by encoding/json as %+v", body, got, other)
 	}
 	if kind.Name() == "ActionsRequest" {
-		return // an id that can't be read is answered 404
+		return // A malformed ID gets status 404 instead of a validation error.
 	}
 	if err := loadOpenAPI().CheckSchema("/components/schemas/"+kind.Name(), body); err != nil {
 		t.Fatal(err)

@@ -69,12 +69,12 @@ func errorReference() string {
 
 // codeSpanPattern matches the parts of a plain-text explanation that Markdown should show as code.
 var codeSpanPattern = regexp.MustCompile(strings.Join([]string{
-	`(GET |POST )?/[\w/.?=]*\w`,                  // paths
-	`stockade ((cluster|token|backup) )?[a-z-]+`, // commands
-	`--[a-z-]+`,                                   // flags
-	`\b[a-z]+(_[a-z]+)+\b|\b[a-z]+=\d`,            // fields and parameters
-	`reservation\.offered`,                        // events
-	`Authorization: Bearer TOKEN|Idempotency-Key`, // headers
+	`(GET |POST )?/[\w/.?=]*\w`,                  // Paths.
+	`stockade ((cluster|token|backup) )?[a-z-]+`, // Commands.
+	`--[a-z-]+`,                                   // Flags.
+	`\b[a-z]+(_[a-z]+)+\b|\b[a-z]+=\d`,            // Fields and parameters.
+	`reservation\.offered`,                        // Events.
+	`Authorization: Bearer TOKEN|Idempotency-Key`, // Headers.
 	`If-(None-)?Match|X-Timeout-Ms|Request-Id|\bETag\b`,
 }, "|"))
 

@@ -16,21 +16,22 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// TestEveryOutcomeHasARow: every outcome that can leave the cluster is in the table, in the order of precedence.
+// TestEveryOutcomeHasARow checks that every result code that can reach a client has a definition, in the order of
+// precedence.
 func TestEveryOutcomeHasARow(t *testing.T) {
 	for _, code := range allocator.Codes() {
 		internal := slices.Contains([]allocator.Code{allocator.CodeOK, allocator.CodeSKUUnknown, allocator.CodeTransferGap, allocator.CodeOutboxFull, allocator.CodeMoved, allocator.CodeNotThere}, code)
 		if row := byOutcome[code]; internal != (row == nil) {
-			t.Errorf("code %s: internal %v, row %v", code, internal, row != nil)
+			t.Errorf("code %s: internal is %v and defined is %v, want exactly one of them", code, internal, row != nil)
 		}
 	}
 	if !slices.IsSortedFunc(rejections, func(a, b definition) int { return int(a.outcome) - int(b.outcome) }) {
-		t.Error("the refusals are out of order")
+		t.Error("the rejections are not in the order of their result codes")
 	}
 }
 
-// TestEveryRejection describes every refusal by every operation that has words of its own, with and without facts:
-// what the words name is in the answer when it is known.
+// TestEveryRejection describes every rejection for several operations, with and without values for its
+// placeholders. Each known value that the detail mentions must also be a field of the response.
 func TestEveryRejection(t *testing.T) {
 	held := allocator.Reservation{
 		ID: allocator.ReservationID{Shard: 1, Seq: 1}, Status: allocator.StatusCanceled, Created: 1, Expires: 2, Ended: 3,
@@ -45,7 +46,7 @@ func TestEveryRejection(t *testing.T) {
 				r.Code = row.outcome
 				p := Describe(fmt.Errorf("wrapped: %w", &r), Origin{Op: op})
 				if p.Code != row.outcome.String() || p.Retryable || known && strings.Contains(p.Detail, "{") || !strings.HasSuffix(p.Detail, ".") {
-					t.Errorf("%s of %s: %+v", row.outcome, op, p)
+					t.Errorf("%s for %s returned %+v, want that code, not retryable, with a complete detail", row.outcome, op, p)
 				}
 				words := cmp.Or(row.detailByOp[op], row.detail)
 				for name, shown := range map[string]bool{
@@ -59,21 +60,22 @@ func TestEveryRejection(t *testing.T) {
 		}
 	}
 	p := Describe(&router.Refusal{Code: allocator.CodeTTLLimitExceeded, SKU: "demo", Requested: 7_200_000, Limit: 600_000}, Origin{})
-	if *p.Limit != 600 || *p.Requested != 7200 { // in seconds
-		t.Errorf("got %+v", p)
+	if *p.Limit != 600 || *p.Requested != 7200 { // The API uses seconds.
+		t.Errorf("got %+v, want a limit of 600 and 7200 requested", p)
 	}
 }
 
-// TestPurgedSaleShowsOnlyItsID: of a reservation whose record is gone only its id is told.
+// TestPurgedSaleShowsOnlyItsID checks that a problem contains only the ID of a reservation whose full record has
+// been purged.
 func TestPurgedSaleShowsOnlyItsID(t *testing.T) {
 	sold := allocator.Reservation{ID: allocator.ReservationID{Shard: 1, Seq: 1}, Status: allocator.StatusConfirmed}
 	p := Describe(&router.Refusal{Code: allocator.CodeReturnPeriodOver, Reservation: sold}, Origin{Op: "return"})
 	if p.Reservation != nil || !strings.HasPrefix(p.Detail, "Reservation r-") {
-		t.Errorf("%+v", p)
+		t.Errorf("got %+v, want the ID in the detail and no reservation field", p)
 	}
 }
 
-// TestOtherErrors covers everything that is not a refusal.
+// TestOtherErrors covers every error that is not a rejection by the ledger.
 func TestOtherErrors(t *testing.T) {
 	since := time.UnixMilli(1_790_000_000_123).In(time.FixedZone("", 3600))
 	for _, row := range []struct {
@@ -103,10 +105,10 @@ func TestOtherErrors(t *testing.T) {
 	} {
 		p := Describe(row.err, Origin{Op: "reserve"})
 		if p.Code != row.code || !strings.Contains(p.Detail, row.detail) {
-			t.Errorf("%v: %+v, want %s, %q", row.err, p, row.code, row.detail)
+			t.Errorf("Describe(%v) returned %+v, want code %s and a detail with %q", row.err, p, row.code, row.detail)
 		}
 		if row.shard != (p.Shard != nil) || row.shard && *p.Shard != 5 || strings.Contains(p.Detail, "since") != (p.Since != 0) {
-			t.Errorf("shard %v, since %v", p.Shard, p.Since)
+			t.Errorf("got shard %v and since %v, want both fields to match the error %v", p.Shard, p.Since, row.err)
 		}
 	}
 }
