@@ -21,8 +21,8 @@ const (
 // such units by itself, but not those that this shard pulled for a request that was then rejected.
 type anchorReturner struct {
 	*Stock
-	lines *lines
-	next  int // the bucket at which the next scan starts
+	queues     *waitQueues
+	nextBucket int // the bucket at which the next scan starts
 }
 
 // run scans the buckets until ctx ends.
@@ -45,10 +45,10 @@ func (r *anchorReturner) scan() {
 		return
 	}
 	var found []allocator.Line
-	r.Replica.Read(func(s *ledger.State) { found, r.next = s.UnitsToReturn(r.next, returnScanBuckets) })
+	r.Replica.Read(func(s *ledger.State) { found, r.nextBucket = s.UnitsToReturn(r.nextBucket, returnScanBuckets) })
 	deadline := time.Now().Add(returnTimeout)
 	for _, units := range found {
-		if r.lines.claimed(units.SKU) {
+		if r.queues.hasClaim(units.SKU) {
 			continue
 		}
 		out := allocator.TransferOut{
@@ -57,6 +57,6 @@ func (r *anchorReturner) scan() {
 			Quantity: min(units.Quantity, allocator.MaxQuantity),
 		}
 		r.Metrics.returnedToAnchor.Inc()
-		r.commit(nil, out.AppendTo(nil), deadline, func(raftfsm.Completion) {})
+		r.submit(nil, out.AppendTo(nil), deadline, func(raftfsm.Completion) {})
 	}
 }

@@ -14,14 +14,14 @@ import (
 // Collector reports what the shards that a node leads hold. Only leaders report, so that a sum over
 // all nodes counts every unit once.
 type Collector struct {
-	stocks func() []*Stock
+	frontends func() []*Stock
 
-	units, live, records, bytes, outbox, lag *prometheus.Desc
-	ended, retaken, transfers, sent, sku     *prometheus.Desc
+	units, liveReservations, records, stateBytes, outboxMessages, expiryLag    *prometheus.Desc
+	endedReservations, lateConfirms, transfers, transferredUnits, watchedUnits *prometheus.Desc
 }
 
 // NewCollector makes the collector of a node that has these stocks at the time.
-func NewCollector(stocks func() []*Stock) *Collector {
+func NewCollector(frontends func() []*Stock) *Collector {
 	plain := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("stockade_"+name, help, append([]string{"shard"}, labels...), nil)
 	}
@@ -29,36 +29,36 @@ func NewCollector(stocks func() []*Stock) *Collector {
 		return plain("shard_"+name, help, labels...)
 	}
 	return &Collector{
-		stocks:    stocks,
-		units:     desc("units", "Units of stock across all SKUs in the shard, by state: available, reserved, committed, safety_stock or in_transit.", "state"),
-		live:      desc("live_reservations", "Open reservations in the shard."),
-		records:   desc("records", "Records in memory. Each reservation has a record, and so does each other operation with an idempotency key. A finished record is kept for the retention period."),
-		bytes:     desc("state_bytes", "Estimated memory used by the shard's records, indexes and buckets."),
-		outbox:    desc("outbox_messages", "Unacknowledged messages to other shards."),
-		lag:       desc("expiry_lag_seconds", "Delay in releasing expired reservations: how long ago the oldest unreleased one expired, in shard time."),
-		ended:     desc("reservations_ended_total", "Reservations that have ended. Values of `how`: `confirmed`, `canceled` and `expired`.", "how"),
-		retaken:   desc("late_confirms_total", "Reservations that were confirmed after they had expired."),
-		transfers: plain("transfers_total", "Transfers of stock from this shard to other shards."),
-		sent:      plain("transfer_units_total", "Units transferred from this shard to other shards."),
-		sku: prometheus.NewDesc("stockade_watched_units",
+		frontends:         frontends,
+		units:             desc("units", "Units of stock across all SKUs in the shard, by state: available, reserved, committed, safety_stock or in_transit.", "state"),
+		liveReservations:  desc("live_reservations", "Open reservations in the shard."),
+		records:           desc("records", "Records in memory. Each reservation has a record, and so does each other operation with an idempotency key. A finished record is kept for the retention period."),
+		stateBytes:        desc("state_bytes", "Estimated memory used by the shard's records, indexes and buckets."),
+		outboxMessages:    desc("outbox_messages", "Unacknowledged messages to other shards."),
+		expiryLag:         desc("expiry_lag_seconds", "Delay in releasing expired reservations: how long ago the oldest unreleased one expired, in shard time."),
+		endedReservations: desc("reservations_ended_total", "Reservations that have ended. Values of `how`: `confirmed`, `canceled` and `expired`.", "how"),
+		lateConfirms:      desc("late_confirms_total", "Reservations that were confirmed after they had expired."),
+		transfers:         plain("transfers_total", "Transfers of stock from this shard to other shards."),
+		transferredUnits:  plain("transfer_units_total", "Units transferred from this shard to other shards."),
+		watchedUnits: prometheus.NewDesc("stockade_watched_units",
 			"Units of each watched SKU, by state. To watch a SKU, set watch=true in its policy (at most 50 SKUs). Covers only the shards that this node leads.",
 			[]string{"sku", "state"}, nil),
 	}
 }
 
 const (
-	// maxWatched bounds the SKUs that have series of their own; the first by name have them.
-	maxWatched = 50
+	// maxWatchedSKUs bounds the SKUs that have series of their own; the first by name have them.
+	maxWatchedSKUs = 50
 
-	// maxLooked bounds the SKUs of a shard that are looked at for that, so that a scrape takes no
+	// maxScannedWatchedSKUs bounds the SKUs of a shard that are looked at for that, so that a scrape takes no
 	// time however many are marked.
-	maxLooked = 1000
+	maxScannedWatchedSKUs = 1000
 )
 
 // Describe implements prometheus.Collector.
 func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		c.units, c.live, c.records, c.bytes, c.outbox, c.lag, c.ended, c.retaken, c.transfers, c.sent, c.sku,
+		c.units, c.liveReservations, c.records, c.stateBytes, c.outboxMessages, c.expiryLag, c.endedReservations, c.lateConfirms, c.transfers, c.transferredUnits, c.watchedUnits,
 	} {
 		ch <- d
 	}
@@ -67,14 +67,14 @@ func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	watched := make(map[allocator.SKU]allocator.Watched)
-	for _, s := range c.stocks() {
-		if !s.serves() {
+	for _, s := range c.frontends() {
+		if !s.isServing() {
 			continue
 		}
 		var stats allocator.Stats
 		s.Replica.Read(func(st *ledger.State) {
 			stats = st.Stats()
-			for _, w := range st.Watched(maxLooked) {
+			for _, w := range st.Watched(maxScannedWatchedSKUs) {
 				sum := watched[w.SKU]
 				sum.Available += w.Available
 				sum.Reserved += w.Reserved
@@ -84,40 +84,40 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 				watched[w.SKU] = sum
 			}
 		})
-		c.shard(ch, strconv.Itoa(int(s.Shard)), &stats)
+		c.collectShard(ch, strconv.Itoa(int(s.Shard)), &stats)
 	}
 	skus := slices.Sorted(maps.Keys(watched))
-	for _, sku := range skus[:min(len(skus), maxWatched)] {
+	for _, sku := range skus[:min(len(skus), maxWatchedSKUs)] {
 		w := watched[sku]
 		for state, units := range map[string]allocator.Quantity{
 			"available": w.Available, "reserved": w.Reserved, "committed": w.Committed,
 			"safety_stock": w.SafetyStock, "in_transit": w.Transit,
 		} {
-			ch <- prometheus.MustNewConstMetric(c.sku, prometheus.GaugeValue, float64(units), string(sku), state)
+			ch <- prometheus.MustNewConstMetric(c.watchedUnits, prometheus.GaugeValue, float64(units), string(sku), state)
 		}
 	}
 }
 
-// shard reports what one shard holds.
-func (c *Collector) shard(ch chan<- prometheus.Metric, shard string, st *allocator.Stats) {
-	put := func(d *prometheus.Desc, t prometheus.ValueType, v float64, labels ...string) {
+// collectShard reports what one shard holds.
+func (c *Collector) collectShard(ch chan<- prometheus.Metric, shard string, st *allocator.Stats) {
+	emit := func(d *prometheus.Desc, t prometheus.ValueType, v float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, t, v, append([]string{shard}, labels...)...)
 	}
 	for state, units := range map[string]allocator.Quantity{
 		"available": st.Available, "reserved": st.Reserved, "committed": st.Committed,
 		"safety_stock": st.Safety, "in_transit": st.InTransit,
 	} {
-		put(c.units, prometheus.GaugeValue, float64(units), state)
+		emit(c.units, prometheus.GaugeValue, float64(units), state)
 	}
-	for how := allocator.StatusConfirmed; how <= allocator.StatusExpired; how++ {
-		put(c.ended, prometheus.CounterValue, float64(st.EndedBy[how]), how.String())
+	for status := allocator.StatusConfirmed; status <= allocator.StatusExpired; status++ {
+		emit(c.endedReservations, prometheus.CounterValue, float64(st.EndedBy[status]), status.String())
 	}
-	put(c.live, prometheus.GaugeValue, float64(st.Live))
-	put(c.records, prometheus.GaugeValue, float64(st.Records))
-	put(c.bytes, prometheus.GaugeValue, float64(st.Bytes))
-	put(c.outbox, prometheus.GaugeValue, float64(st.OutboxLen))
-	put(c.lag, prometheus.GaugeValue, float64(st.ExpiryLag)/1000)
-	put(c.retaken, prometheus.CounterValue, float64(st.Retaken))
-	put(c.transfers, prometheus.CounterValue, float64(st.Transfers))
-	put(c.sent, prometheus.CounterValue, float64(st.UnitsSent))
+	emit(c.liveReservations, prometheus.GaugeValue, float64(st.Live))
+	emit(c.records, prometheus.GaugeValue, float64(st.Records))
+	emit(c.stateBytes, prometheus.GaugeValue, float64(st.Bytes))
+	emit(c.outboxMessages, prometheus.GaugeValue, float64(st.OutboxLen))
+	emit(c.expiryLag, prometheus.GaugeValue, float64(st.ExpiryLag)/1000)
+	emit(c.lateConfirms, prometheus.CounterValue, float64(st.Retaken))
+	emit(c.transfers, prometheus.CounterValue, float64(st.Transfers))
+	emit(c.transferredUnits, prometheus.CounterValue, float64(st.UnitsSent))
 }

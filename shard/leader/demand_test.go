@@ -8,34 +8,34 @@ import (
 	"stockade/allocator"
 )
 
-// TestFirstOrder: a SKU of a catalogue is not hot because somebody has just ordered one.
-func TestFirstOrder(t *testing.T) {
-	d := newDemand()
+// TestSingleOrderDoesNotMakeSKUHot: a SKU of a catalogue is not hot because somebody has just ordered one.
+func TestSingleOrderDoesNotMakeSKUHot(t *testing.T) {
+	d := newDemandTracker()
 	for sku, units := range map[allocator.SKU]int64{"book": 1, "console": 50} {
-		d.learn(sku, 100)
-		d.of(sku).units.Add(units)
+		d.recordBucket(sku, 100)
+		d.lookup(sku).requestedUnits.Add(units)
 	}
 	if book, console := d.sellsQuickly("book"), d.sellsQuickly("console"); book || !console {
 		t.Errorf("expected only the console to sell quickly, got book %v, console %v", book, console)
 	}
-	if busy := d.busy(); len(busy) != 2 {
+	if busy := d.activeSKUs(); len(busy) != 2 {
 		t.Errorf("busy are %v", busy)
 	}
 }
 
-func TestMeter(t *testing.T) {
-	var m meter
+func TestRateMeter(t *testing.T) {
+	var m rateMeter
 	if r := m.rate(5); r != 0 {
 		t.Errorf("a meter that has seen nothing says %v", r)
 	}
 	const start = allocator.Millis(1_700_000_000_000)
 	for now := start; now < start+5000; now++ {
 		m.add(20, now)
-		if age := now - start; age >= 2*leastAge && math.Abs(m.rate(now)-20_000) > 200 {
+		if age := now - start; age >= 2*minMeterAgeMillis && math.Abs(m.rate(now)-20_000) > 200 {
 			t.Fatalf("after %d ms of 20,000 units/s it says %v", age, m.rate(now))
 		}
 	}
-	if r := m.rate(start + 5000 + 3*meterMemory); r > 20_000*0.06 {
+	if r := m.rate(start + 5000 + 3*meterTimeConstantMillis); r > 20_000*0.06 {
 		t.Errorf("three time constants after the last it says %v", r)
 	}
 	m.add(1, start) // a clock that ran backwards
@@ -45,9 +45,9 @@ func TestMeter(t *testing.T) {
 }
 
 func TestRateOfARarelyReadSKU(t *testing.T) {
-	var counter asked
+	var counter skuDemand
 	for minute := 1; minute <= 3; minute++ {
-		counter.units.Add(120)
+		counter.requestedUnits.Add(120)
 		if rate := counter.rate(time.Duration(minute) * time.Minute); math.Abs(rate-2) > 0.01 {
 			t.Errorf("minute %d: expected 2 units per second, got %v", minute, rate)
 		}

@@ -37,16 +37,16 @@ const (
 // The note methods are safe for concurrent use and do not block.
 type distributor struct {
 	*Stock
-	lines *lines
-	queue *distributionQueue
+	queues *waitQueues
+	queue  *distributionQueue
 }
 
-func newDistributor(s *Stock, lines *lines) *distributor {
-	return &distributor{Stock: s, lines: lines, queue: newDistributionQueue(s.Metrics.pendingDistribution)}
+func newDistributor(s *Stock, queues *waitQueues) *distributor {
+	return &distributor{Stock: s, queues: queues, queue: newDistributionQueue(s.Metrics.pendingDistribution)}
 }
 
-// noteCommand queues the SKU of a successful command that makes sales likely.
-func (d *distributor) noteCommand(command []byte, response shardrpc.Response) {
+// onCommandResponse queues the SKU of a successful command that makes sales likely.
+func (d *distributor) onCommandResponse(command []byte, response shardrpc.Response) {
 	if response.Outcome != shardrpc.Applied || allocator.ResultCode(response.Result) != allocator.CodeOK {
 		return
 	}
@@ -55,9 +55,9 @@ func (d *distributor) noteCommand(command []byte, response shardrpc.Response) {
 	}
 }
 
-// noteGrant queues a SKU when another shard pulls its first units from the anchor. The transfer must not have been
+// onGrant queues a SKU when another shard pulls its first units from the anchor. The transfer must not have been
 // proposed yet.
-func (d *distributor) noteGrant(grant *allocator.TransferOut) {
+func (d *distributor) onGrant(grant *allocator.TransferOut) {
 	if grant.Quantity == 0 || allocator.Anchor(grant.SKU, d.Anchors()) != d.Shard {
 		return
 	}
@@ -79,7 +79,7 @@ func (d *distributor) run(ctx context.Context) {
 		select {
 		case <-nextBatch:
 			d.distributeBatch(ctx)
-		case <-d.queue.added:
+		case <-d.queue.nonEmpty:
 		case <-ctx.Done():
 			return
 		}
@@ -105,7 +105,7 @@ func (d *distributor) distributeBatch(ctx context.Context) {
 		}
 		return
 	}
-	d.transfer(ctx, d.plan(skus, levels))
+	d.proposeTransfers(ctx, d.planTransfers(skus, levels))
 }
 
 // readLevels reads SKUs from all shards. It repeats an incomplete read, because this node may first have to discover
@@ -132,30 +132,30 @@ func (d *distributor) deliveryIsBehind(responded allocator.Cut) (behind bool) {
 	return behind
 }
 
-// plan returns the transfers for a batch of SKUs, within this anchor's part of the bucket budget.
-func (d *distributor) plan(skus []allocator.SKU, levels []shardrpc.Gathered) []allocator.TransferOut {
+// planTransfers returns the transfers for a batch of SKUs, within this anchor's part of the bucket budget.
+func (d *distributor) planTransfers(skus []allocator.SKU, levels []shardrpc.Gathered) []allocator.TransferOut {
 	budget := remoteBucketBudget / d.Anchors()
 	d.Replica.Read(func(s *ledger.State) { budget -= s.RemoteBuckets() })
 	now := d.Replica.Now()
 	var transfers []allocator.TransferOut
 	for i, sku := range skus {
-		plan := d.lines.distribute(sku, levels[i].Cut, now, budget)
+		plan := d.queues.planDistribution(sku, levels[i].Cut, now, budget)
 		budget -= plan.NewBuckets
 		transfers = append(transfers, plan.Transfers...)
 	}
 	return transfers
 }
 
-// transfer proposes transfers and waits for their outcomes, so that the next plan includes them. It does not retry.
-func (d *distributor) transfer(ctx context.Context, transfers []allocator.TransferOut) {
+// proposeTransfers proposes transfers and waits for their outcomes, so that the next plan includes them. It does not retry.
+func (d *distributor) proposeTransfers(ctx context.Context, transfers []allocator.TransferOut) {
 	if ctx.Err() != nil {
 		return
 	}
 	deadline := time.Now().Add(distributionTimeout)
 	sent := make(chan allocator.Quantity, len(transfers))
 	for i := range transfers {
-		d.commit(nil, transfers[i].AppendTo(nil), deadline, func(c raftfsm.Completion) {
-			sent <- granted(d.Replica.Response(c))
+		d.submit(nil, transfers[i].AppendTo(nil), deadline, func(c raftfsm.Completion) {
+			sent <- grantedUnits(d.Replica.Response(c))
 		})
 	}
 	for range transfers {

@@ -20,8 +20,8 @@ const (
 // distributionQueue holds the SKUs that are waiting to be distributed, each once and oldest first. It is safe for
 // concurrent use.
 type distributionQueue struct {
-	added   chan struct{}    // signals that the queue is no longer empty
-	pending prometheus.Gauge // The caller of takeDue subtracts the SKUs that it has finished.
+	nonEmpty chan struct{}    // signals that the queue is no longer empty
+	pending  prometheus.Gauge // The caller of takeDue subtracts the SKUs that it has finished.
 
 	mu      sync.Mutex // guards the following fields
 	entries []queuedSKU
@@ -35,7 +35,7 @@ type queuedSKU struct {
 }
 
 func newDistributionQueue(pending prometheus.Gauge) *distributionQueue {
-	return &distributionQueue{added: make(chan struct{}, 1), pending: pending}
+	return &distributionQueue{nonEmpty: make(chan struct{}, 1), pending: pending}
 }
 
 // add queues a SKU. A SKU that is queued already keeps its position.
@@ -48,7 +48,7 @@ func (q *distributionQueue) add(sku allocator.SKU) {
 	if len(q.entries) == 0 {
 		q.queued = make(map[allocator.SKU]struct{})
 		select {
-		case q.added <- struct{}{}:
+		case q.nonEmpty <- struct{}{}:
 		default:
 		}
 	}

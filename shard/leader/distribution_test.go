@@ -70,11 +70,11 @@ func (c *simCluster) createUndistributed(sku allocator.SKU, units allocator.Quan
 	c.shards[allocator.Anchor(sku, len(c.shards))].apply(put.AppendTo(nil))
 }
 
-// skusOn returns names of SKUs that one shard anchors.
-func skusOn(shard allocator.ShardID, shards, count int) []allocator.SKU {
+// skusAnchoredAt returns names of SKUs that one shard anchors.
+func skusAnchoredAt(shard allocator.ShardID, shards, count int) []allocator.SKU {
 	skus := make([]allocator.SKU, count)
 	for i := range skus {
-		skus[i] = skuOn(shard, shards, fmt.Sprint("item", i))
+		skus[i] = skuAnchoredAt(shard, shards, fmt.Sprint("item", i))
 	}
 	return skus
 }
@@ -91,10 +91,10 @@ func (c *simCluster) expectLevels(t *testing.T, when string, sku allocator.SKU, 
 	}
 }
 
-// mustDo applies a command that must succeed.
-func (s *simShard) mustDo(t *testing.T, command allocator.Command) allocator.Result {
+// mustApply applies a command that must succeed.
+func (s *simShard) mustApply(t *testing.T, command allocator.Command) allocator.Result {
 	t.Helper()
-	result, response := s.do(t, command, time.Minute)
+	result, response := s.proposeAndWait(t, command, time.Minute)
 	if response.Outcome != shardrpc.Applied || result.Code != allocator.CodeOK {
 		t.Fatalf("expected %+v to succeed, got %v (%v)", command, result.Code, response.Reason)
 	}
@@ -102,22 +102,22 @@ func (s *simShard) mustDo(t *testing.T, command allocator.Command) allocator.Res
 }
 
 func TestNewStockIsDistributed(t *testing.T) {
-	inBubble(t, 3, 1, func(t *testing.T, c *simCluster) {
-		sku, anchor := skuOn(0, 3, "lamp"), c.shards[0]
-		c.create(t, sku, 30)
+	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
+		sku, anchor := skuAnchoredAt(0, 3, "lamp"), c.shards[0]
+		c.createSKU(t, sku, 30)
 		<-time.After(distributionDelay / 2)
 		c.expectLevels(t, "right after creation", sku, 30, 0, 0)
 		<-time.After(distributionTime)
 		c.expectLevels(t, "after the delay", sku, 10, 10, 10)
 
-		c.shards[1].mustDo(t, reserve(1, sku, 9))
+		c.shards[1].mustApply(t, newReserve(1, sku, 9))
 		<-time.After(distributionTime)
 		c.expectLevels(t, "after a sale", sku, 10, 1, 10)
-		anchor.mustDo(t, &allocator.Restock{Key: allocator.Key{5}, SKU: sku, Quantity: 15})
+		anchor.mustApply(t, &allocator.Restock{Key: allocator.Key{5}, SKU: sku, Quantity: 15})
 		<-time.After(distributionTime)
 		c.expectLevels(t, "after a restock", sku, 14, 12, 10)
 
-		metrics := anchor.stock.Metrics
+		metrics := anchor.frontend.Metrics
 		units, pending := testutil.ToFloat64(metrics.distributedUnits), testutil.ToFloat64(metrics.pendingDistribution)
 		if units != 31 || pending != 0 {
 			t.Errorf("expected 31 distributed units and no pending SKU, got %v and %v", units, pending)
@@ -126,12 +126,12 @@ func TestNewStockIsDistributed(t *testing.T) {
 }
 
 func TestFirstPullDistributesOldStock(t *testing.T) {
-	inBubble(t, 3, 1, func(t *testing.T, c *simCluster) {
-		sku := skuOn(0, 3, "lamp")
+	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
+		sku := skuAnchoredAt(0, 3, "lamp")
 		c.createUndistributed(sku, 61)
 		<-time.After(distributionTime)
 		c.expectLevels(t, "without demand", sku, 61, 0, 0)
-		c.shards[1].mustDo(t, reserve(1, sku, 1))
+		c.shards[1].mustApply(t, newReserve(1, sku, 1))
 		<-time.After(distributionTime)
 		c.expectLevels(t, "after the first pull", sku, 30, 10, 20)
 	})
@@ -139,30 +139,30 @@ func TestFirstPullDistributesOldStock(t *testing.T) {
 
 func TestUnsoldStockStaysWhereItIs(t *testing.T) {
 	var sent traffic
-	inBubble(t, 3, 1, func(t *testing.T, c *simCluster) {
-		sku, buyers := skuOn(0, 3, "lamp"), c.shards[1]
-		c.create(t, sku, 30)
+	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
+		sku, buyers := skuAnchoredAt(0, 3, "lamp"), c.shards[1]
+		c.createSKU(t, sku, 30)
 		<-time.After(distributionTime)
-		held := buyers.mustDo(t, reserve(1, sku, 18))
-		buyers.mustDo(t, &allocator.Cancel{ID: held.Reservation.ID})
+		held := buyers.mustApply(t, newReserve(1, sku, 18))
+		buyers.mustApply(t, &allocator.Cancel{ID: held.Reservation.ID})
 		<-time.After(distributionTime)
 
-		commands, reads := c.applied(), sent.reads.Load()
+		commands, reads := c.appliedCommands(), sent.reads.Load()
 		<-time.After(time.Minute)
-		if c.applied() != commands || sent.reads.Load() != reads {
-			t.Errorf("expected an idle cluster, got %d commands and %d reads", c.applied()-commands, sent.reads.Load()-reads)
+		if c.appliedCommands() != commands || sent.reads.Load() != reads {
+			t.Errorf("expected an idle cluster, got %d commands and %d reads", c.appliedCommands()-commands, sent.reads.Load()-reads)
 		}
-		c.shards[2].mustDo(t, reserve(2, sku, 30))
+		c.shards[2].mustApply(t, newReserve(2, sku, 30))
 	}, sent.record)
 }
 
 // TestReturnedUnitsAreNotDistributedAgain plays a leader of format 5, which sends small stocks back to the anchor.
 func TestReturnedUnitsAreNotDistributedAgain(t *testing.T) {
-	inBubble(t, 3, 1, func(t *testing.T, c *simCluster) {
-		sku := skuOn(0, 3, "lamp")
-		c.create(t, sku, 30)
+	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
+		sku := skuAnchoredAt(0, 3, "lamp")
+		c.createSKU(t, sku, 30)
 		<-time.After(distributionTime)
-		c.shards[1].mustDo(t, &allocator.TransferOut{SKU: sku, To: 0, Quantity: 10})
+		c.shards[1].mustApply(t, &allocator.TransferOut{SKU: sku, To: 0, Quantity: 10})
 		<-time.After(time.Minute)
 		c.expectLevels(t, "after the return", sku, 20, 0, 10)
 	})
@@ -171,7 +171,7 @@ func TestReturnedUnitsAreNotDistributedAgain(t *testing.T) {
 func TestCatalogueSellsOutWithFewPulls(t *testing.T) {
 	const shards, skus, units = 6, 20, 120
 	var sent traffic
-	inBubble(t, shards, 1, func(t *testing.T, c *simCluster) {
+	runCluster(t, shards, 1, func(t *testing.T, c *simCluster) {
 		var catalogue, orders []allocator.SKU
 		for i := range skus {
 			catalogue = append(catalogue, allocator.SKU(fmt.Sprint("item", i)))
@@ -187,7 +187,7 @@ func TestCatalogueSellsOutWithFewPulls(t *testing.T) {
 			if i == len(orders)/2 && sent.pulls.Load() > int64(i/100) {
 				t.Errorf("expected at most %d pulls for the first half of the stock, got %d", i/100, sent.pulls.Load())
 			}
-			c.shards[random.IntN(shards)].mustDo(t, reserve(i, sku, 1))
+			c.shards[random.IntN(shards)].mustApply(t, newReserve(i, sku, 1))
 		}
 		if pulls := int(sent.pulls.Load()); pulls > len(orders)/5 {
 			t.Errorf("expected at most %d pulls for the whole stock, got %d", len(orders)/5, pulls)
@@ -213,14 +213,14 @@ func TestHotSKUNeedsFewPulls(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var sent traffic
-			withLevels(t, 4, 1, func(t *testing.T, c *simCluster) {
-				sku, units := skuOn(0, 4, "hot"), allocator.Quantity(tt.units)
+			runClusterWithLevels(t, 4, 1, func(t *testing.T, c *simCluster) {
+				sku, units := skuAnchoredAt(0, 4, "hot"), allocator.Quantity(tt.units)
 				c.createUndistributed(sku, units)
 				if tt.anchorEmpty {
-					c.shards[0].mustDo(t, &allocator.TransferOut{SKU: sku, To: 1, Quantity: units})
+					c.shards[0].mustApply(t, &allocator.TransferOut{SKU: sku, To: 1, Quantity: units})
 				}
 				for i := range tt.units {
-					c.shards[1+i%3].mustDo(t, reserve(i, sku, 1))
+					c.shards[1+i%3].mustApply(t, newReserve(i, sku, 1))
 				}
 				c.expectLevels(t, "after the sale", sku, 0, 0, 0, 0)
 				t.Logf("%d pulls for %d reservations", sent.pulls.Load(), tt.units)
@@ -234,20 +234,20 @@ func TestHotSKUNeedsFewPulls(t *testing.T) {
 
 func TestCorrectionsOfDistributedStock(t *testing.T) {
 	key := allocator.Key{5}
-	sku := skuOn(0, 3, "lamp")
+	sku := skuAnchoredAt(0, 3, "lamp")
 	for name, correction := range map[string]allocator.Command{
 		"adjustment":   &allocator.Adjust{Key: key, SKU: sku, Delta: -28},
 		"count":        &allocator.Count{Key: key, SKU: sku, Counted: 2, Booked: 30},
 		"safety stock": &allocator.PutSKU{Key: key, SKU: sku, Policy: allocator.Policy{SafetyStock: 28}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, 3, 1, func(t *testing.T, c *simCluster) {
-				c.create(t, sku, 30)
+			runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
+				c.createSKU(t, sku, 30)
 				<-time.After(distributionTime)
-				c.shards[0].mustDo(t, correction)
+				c.shards[0].mustApply(t, correction)
 				<-time.After(distributionTime)
-				if available, _, moving := c.sum(sku); available != 2 || moving != 0 {
-					t.Errorf("expected 2 available units, got %d, and %d in transit", available, moving)
+				if available, _, inTransit := c.totalLevels(sku); available != 2 || inTransit != 0 {
+					t.Errorf("expected 2 available units, got %d, and %d in transit", available, inTransit)
 				}
 				if balance := c.balance(t, sku); !balance.Balanced {
 					t.Errorf("expected balanced books, got %v", balance.Problems)
@@ -258,10 +258,10 @@ func TestCorrectionsOfDistributedStock(t *testing.T) {
 }
 
 func TestDistributedStockReturnsWhenBackordersAreAllowed(t *testing.T) {
-	inBubble(t, 3, 1, func(t *testing.T, c *simCluster) {
+	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 		sku := createWithBackorders(t, c, 30, 0)
 		<-time.After(distributionTime)
-		c.shards[0].mustDo(t, &allocator.PutSKU{Key: allocator.Key{5}, SKU: sku, Policy: allocator.Policy{BackorderLimit: 5}})
+		c.shards[0].mustApply(t, &allocator.PutSKU{Key: allocator.Key{5}, SKU: sku, Policy: allocator.Policy{BackorderLimit: 5}})
 		<-time.After(distributionTime)
 		c.expectLevels(t, "with a backorder limit", sku, 35, 0, 0)
 	})
@@ -270,9 +270,9 @@ func TestDistributedStockReturnsWhenBackordersAreAllowed(t *testing.T) {
 func TestDistributionStaysWithinItsBudget(t *testing.T) {
 	const shards = 32
 	const budget = remoteBucketBudget / shards
-	inBubble(t, shards, 1, func(t *testing.T, c *simCluster) {
+	runCluster(t, shards, 1, func(t *testing.T, c *simCluster) {
 		anchor := c.shards[0]
-		skus := skusOn(0, shards, budget/(shards-1)+10)
+		skus := skusAnchoredAt(0, shards, budget/(shards-1)+10)
 		c.createMany(t, skus[:len(skus)-1], 2*shards)
 		<-time.After(2 * distributionTime)
 		buckets := 0
@@ -285,9 +285,9 @@ func TestDistributionStaysWithinItsBudget(t *testing.T) {
 
 		// Beyond the budget, only a shard that has pulled a SKU is topped up.
 		late := skus[len(skus)-1]
-		c.create(t, late, 100*shards+1)
-		c.shards[1].mustDo(t, reserve(1, late, 1))
-		anchor.mustDo(t, &allocator.Restock{Key: allocator.Key{5}, SKU: late, Quantity: 100 * shards})
+		c.createSKU(t, late, 100*shards+1)
+		c.shards[1].mustApply(t, newReserve(1, late, 1))
+		anchor.mustApply(t, &allocator.Restock{Key: allocator.Key{5}, SKU: late, Quantity: 100 * shards})
 		<-time.After(distributionTime)
 		if units, other := c.shards[1].report(late).Available, c.shards[2].report(late); units != 200 || other.Known {
 			t.Errorf("expected 200 units in shard 1 and no bucket in shard 2, got %d units and bucket %v", units, other.Known)
@@ -300,7 +300,7 @@ func TestLargeImportIsDistributedInBatches(t *testing.T) {
 	const skus = 20_000
 	var proposed, mostProposed atomic.Int64
 	countProposed := func(s *simShard, _ *Config) {
-		s.hold = func(it *raftfsm.Item) bool {
+		s.intercept = func(it *raftfsm.Item) bool {
 			if allocator.CommandKind(it.Command) == allocator.KindTransferOut {
 				mostProposed.Store(max(mostProposed.Load(), proposed.Add(1)))
 				done := it.Done
@@ -312,16 +312,16 @@ func TestLargeImportIsDistributedInBatches(t *testing.T) {
 			return false
 		}
 	}
-	inBubble(t, 2, 1, func(t *testing.T, c *simCluster) {
-		c.createMany(t, skusOn(0, 2, skus), 4)
+	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
+		c.createMany(t, skusAnchoredAt(0, 2, skus), 4)
 		<-time.After(5 * time.Second)
 		c.shards[1].Read(func(state *ledger.State) {
 			if got := len(state.SKUs()); got != skus {
 				t.Errorf("expected %d distributed SKUs after 5 seconds, got %d", skus, got)
 			}
 		})
-		if most := mostProposed.Load(); most > maxBatchTransfers {
-			t.Errorf("expected at most %d transfers in the proposal queue, got %d", maxBatchTransfers, most)
+		if limit := mostProposed.Load(); limit > maxBatchTransfers {
+			t.Errorf("expected at most %d transfers in the proposal queue, got %d", maxBatchTransfers, limit)
 		}
 	}, countProposed)
 }
@@ -330,7 +330,7 @@ func TestDistributionWaitsForDelivery(t *testing.T) {
 	const skus = 2 * maxDeliveryBacklog
 	var stalled atomic.Bool
 	stallDelivery := func(s *simShard, _ *Config) {
-		s.hold = func(it *raftfsm.Item) bool {
+		s.intercept = func(it *raftfsm.Item) bool {
 			if !stalled.Load() || allocator.CommandKind(it.Command) != allocator.KindTransferIn {
 				return false
 			}
@@ -338,9 +338,9 @@ func TestDistributionWaitsForDelivery(t *testing.T) {
 			return true
 		}
 	}
-	inBubble(t, 2, 1, func(t *testing.T, c *simCluster) {
+	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
 		stalled.Store(true)
-		c.createMany(t, skusOn(0, 2, skus), 4)
+		c.createMany(t, skusAnchoredAt(0, 2, skus), 4)
 		<-time.After(2 * distributionTime)
 		c.shards[0].Read(func(state *ledger.State) {
 			if backlog := state.Unacknowledged(1); backlog >= maxDeliveryBacklog+maxBatchTransfers {
@@ -358,20 +358,20 @@ func TestDistributionWaitsForDelivery(t *testing.T) {
 }
 
 func TestDistributionSkipsAnUnreachableShard(t *testing.T) {
-	inBubble(t, 3, 1, func(t *testing.T, c *simCluster) {
-		sku := skuOn(0, 3, "lamp")
+	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
+		sku := skuAnchoredAt(0, 3, "lamp")
 		c.shards[2].setDown(true)
-		c.create(t, sku, 30)
+		c.createSKU(t, sku, 30)
 		<-time.After(distributionTime)
 		c.expectLevels(t, "while shard 2 is down", sku, 20, 10, 0)
 	})
 }
 
 func TestDistributionRepeatsAnIncompleteRead(t *testing.T) {
-	inBubble(t, 3, 1, func(t *testing.T, c *simCluster) {
-		sku := skuOn(0, 3, "lamp")
+	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
+		sku := skuAnchoredAt(0, 3, "lamp")
 		c.shards[2].setDown(true)
-		c.create(t, sku, 30)
+		c.createSKU(t, sku, 30)
 		<-time.After(distributionDelay + levelReadPause/2)
 		c.shards[2].setDown(false)
 		<-time.After(distributionTime)
@@ -380,9 +380,9 @@ func TestDistributionRepeatsAnIncompleteRead(t *testing.T) {
 }
 
 func TestDistributionWaitsForFreeMemory(t *testing.T) {
-	inBubble(t, 3, 1, func(t *testing.T, c *simCluster) {
-		sku := skuOn(0, 3, "lamp")
-		c.create(t, sku, 30)
+	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
+		sku := skuAnchoredAt(0, 3, "lamp")
+		c.createSKU(t, sku, 30)
 		c.shards[0].full.Store(true)
 		<-time.After(distributionTime)
 		c.expectLevels(t, "while memory is full", sku, 30, 0, 0)
@@ -394,8 +394,8 @@ func TestDistributionWaitsForFreeMemory(t *testing.T) {
 
 func TestOneShardDistributesNothing(t *testing.T) {
 	var sent traffic
-	inBubble(t, 1, 1, func(t *testing.T, c *simCluster) {
-		c.create(t, "lamp", 30)
+	runCluster(t, 1, 1, func(t *testing.T, c *simCluster) {
+		c.createSKU(t, "lamp", 30)
 		<-time.After(distributionTime)
 		if reads := sent.reads.Load(); reads != 0 {
 			t.Errorf("expected no reads, got %d", reads)

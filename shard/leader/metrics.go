@@ -8,11 +8,11 @@ import (
 
 // Metrics count what it takes to make buckets behave as one stock, for all shards that a node leads.
 type Metrics struct {
-	parked        prometheus.Gauge
-	waited        prometheus.Histogram
-	pulls         prometheus.Histogram
-	refused       prometheus.Counter
-	falseRefusals prometheus.Counter
+	queuedRequests prometheus.Gauge
+	queueDuration  prometheus.Histogram
+	pullDuration   prometheus.Histogram
+	rejections     prometheus.Counter
+	badViews       prometheus.Counter
 
 	returnedToAnchor    prometheus.Counter
 	distributedUnits    prometheus.Counter
@@ -22,28 +22,28 @@ type Metrics struct {
 // NewMetrics makes the metrics and registers them with reg, which may be nil.
 func NewMetrics(reg prometheus.Registerer) *Metrics {
 	// From one commit round to a pull's deadline, and to more than the longest wait in line.
-	pulled := prometheus.ExponentialBuckets(0.001, 2, 10)
-	parked := prometheus.ExponentialBuckets(0.001, 2, 16)
+	pullBuckets := prometheus.ExponentialBuckets(0.001, 2, 10)
+	queueBuckets := prometheus.ExponentialBuckets(0.001, 2, 16)
 	m := &Metrics{
-		parked: prometheus.NewGauge(prometheus.GaugeOpts{
+		queuedRequests: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "stockade_shard_parked_requests",
 			Help: "Requests currently waiting for stock in the shards that this node leads.",
 		}),
-		waited: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "stockade_shard_parked_duration_seconds", Buckets: parked,
+		queueDuration: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: "stockade_shard_parked_duration_seconds", Buckets: queueBuckets,
 			Help:                        "Time that requests spent waiting for stock, regardless of outcome.",
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}),
-		pulls: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "stockade_shard_pull_duration_seconds", Buckets: pulled,
+		pullDuration: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: "stockade_shard_pull_duration_seconds", Buckets: pullBuckets,
 			Help:                        "Time that another shard took to respond to a request for units of a SKU.",
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}),
-		refused: prometheus.NewCounter(prometheus.CounterOpts{
+		rejections: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_refusals_total",
 			Help: "Requests that a leader rejected as out of stock without writing a log entry. The shards' combined stock was too low for these requests.",
 		}),
-		falseRefusals: prometheus.NewCounter(prometheus.CounterOpts{
+		badViews: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_false_refusals_total",
 			Help: "Reads of a SKU's stock across all shards that missed some units. Stockade discards such a read, so that it cannot cause a false out-of-stock rejection. Any value above 0 indicates a bug.",
 		}),
@@ -61,7 +61,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}),
 	}
 	if reg != nil {
-		reg.MustRegister(m.parked, m.waited, m.pulls, m.refused, m.falseRefusals)
+		reg.MustRegister(m.queuedRequests, m.queueDuration, m.pullDuration, m.rejections, m.badViews)
 		reg.MustRegister(m.returnedToAnchor, m.distributedUnits, m.pendingDistribution)
 		reg.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{ // released: dashboards may name it
 			Name: "stockade_shard_level_moves_total",
@@ -71,8 +71,8 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	return m
 }
 
-// left counts a request that waits in line no longer.
-func (m *Metrics) left(since time.Time) {
-	m.parked.Dec()
-	m.waited.Observe(time.Since(since).Seconds())
+// recordDeparture counts a request that waits in line no longer.
+func (m *Metrics) recordDeparture(queuedAt time.Time) {
+	m.queuedRequests.Dec()
+	m.queueDuration.Observe(time.Since(queuedAt).Seconds())
 }

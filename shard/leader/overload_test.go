@@ -44,10 +44,10 @@ func TestLargeCartsBeyondTheTransferCapacity(t *testing.T) {
 	throttle := func(_ *simShard, cfg *Config) {
 		cfg.Cluster = &throttledCluster{Cluster: cfg.Cluster, serviceTime: serviceTime}
 	}
-	inBubble(t, 2, 1, func(t *testing.T, c *simCluster) {
+	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
 		var catalogue []allocator.Line
 		for i := range skus {
-			sku := skuOn(1, 2, fmt.Sprintf("s%04d", i))
+			sku := skuAnchoredAt(1, 2, fmt.Sprintf("s%04d", i))
 			create := &allocator.PutSKU{Key: allocator.Key{2, byte(i), byte(i >> 8)}, SKU: sku, HasOnHand: true, OnHand: 1}
 			c.shards[1].apply(create.AppendTo(nil))
 			catalogue = append(catalogue, allocator.Line{SKU: sku, Quantity: 1})
@@ -58,10 +58,10 @@ func TestLargeCartsBeyondTheTransferCapacity(t *testing.T) {
 		end := time.Now().Add(duration)
 		for client, cartLines := range slices.Collect(slices.Chunk(catalogue, lines))[:connections] {
 			clients.Go(func() {
-				cart := reserve(client, "", 0)
+				cart := newReserve(client, "", 0)
 				cart.Lines = cartLines
 				for time.Now().Before(end) {
-					result, response := c.shards[0].do(t, cart, shardrpc.DefaultTimeout)
+					result, response := c.shards[0].proposeAndWait(t, cart, shardrpc.DefaultTimeout)
 					outcome := response.Reason.String()
 					if response.Outcome == shardrpc.Applied {
 						outcome = result.Code.String()

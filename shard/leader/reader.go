@@ -15,9 +15,9 @@ const (
 	readIntervalPerShard = 2500 * time.Microsecond
 	// maxReadInterval is the longest time that a batch waits to fill, or for an earlier read to finish.
 	maxReadInterval = 25 * time.Millisecond
-	// maxActiveReads limits the reads that have been running for less than askTimeout.
+	// maxActiveReads limits the reads that have been running for less than slowReadTimeout.
 	maxActiveReads = 16
-	// maxLateReads limits the reads that continue after askTimeout. Further reads are canceled at that point.
+	// maxLateReads limits the reads that continue after slowReadTimeout. Further reads are canceled at that point.
 	maxLateReads = 32
 	// lateReadTimeout limits the total duration of a read. It is ten times the default election timeout, so a
 	// network that is too slow for it cannot keep a leader either.
@@ -33,21 +33,21 @@ type Reader struct {
 	cluster      Cluster
 	activeShards func() int
 
-	mu        sync.Mutex                   // guards the following fields
-	queue     []*readBatch                 // batches that have not started, oldest first
-	batchOf   map[allocator.SKU]*readBatch // the queued batch that contains a SKU
-	queued    int                          // requests in the queue
-	active    int                          // see maxActiveReads
-	late      int                          // see maxLateReads
-	lastStart time.Time
-	timer     *time.Timer // starts the next batch; nil until a batch has to wait
+	mu             sync.Mutex                   // guards the following fields
+	queue          []*readBatch                 // batches that have not started, oldest first
+	batchBySKU     map[allocator.SKU]*readBatch // the queued batch that contains a SKU
+	queuedRequests int                          // requests in the queue
+	activeReads    int                          // see maxActiveReads
+	lateReads      int                          // see maxLateReads
+	lastStart      time.Time
+	timer          *time.Timer // starts the next batch; nil until a batch has to wait
 }
 
 // readRequest asks for the stock of one SKU in all active shards. Its callbacks must not block.
 type readRequest struct {
 	sku    allocator.SKU
 	strong bool // The read must be linearizable.
-	// done is called once, at most askTimeout after the read has started. The result lists the shards that have not
+	// done is called once, at most slowReadTimeout after the read has started. The result lists the shards that have not
 	// responded by then as missing. The read started at asOf, which is after the request was queued.
 	done func(asOf time.Time, stock shardrpc.Gathered)
 	// doneLate is called after done if the missing shards respond after all. It may be nil.
@@ -63,7 +63,7 @@ type readBatch struct {
 
 // NewReader creates a Reader that works until ctx ends.
 func NewReader(ctx context.Context, cluster Cluster, activeShards func() int) *Reader {
-	return &Reader{ctx: ctx, cluster: cluster, activeShards: activeShards, batchOf: make(map[allocator.SKU]*readBatch)}
+	return &Reader{ctx: ctx, cluster: cluster, activeShards: activeShards, batchBySKU: make(map[allocator.SKU]*readBatch)}
 }
 
 // read queues requests, which share as few batches as possible. It returns false, and queues nothing, if too many
@@ -71,10 +71,10 @@ func NewReader(ctx context.Context, cluster Cluster, activeShards func() int) *R
 func (r *Reader) read(requests ...readRequest) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.queued+len(requests) > maxQueuedReadRequests {
+	if r.queuedRequests+len(requests) > maxQueuedReadRequests {
 		return false
 	}
-	r.queued += len(requests)
+	r.queuedRequests += len(requests)
 	for _, request := range requests {
 		batch := r.batchFor(request.sku)
 		batch.requests[request.sku] = append(batch.requests[request.sku], request)
@@ -86,7 +86,7 @@ func (r *Reader) read(requests ...readRequest) bool {
 
 // batchFor returns the queued batch that contains a SKU, and adds the SKU to a batch if necessary. r.mu must be held.
 func (r *Reader) batchFor(sku allocator.SKU) *readBatch {
-	if batch := r.batchOf[sku]; batch != nil {
+	if batch := r.batchBySKU[sku]; batch != nil {
 		return batch
 	}
 	if len(r.queue) == 0 || r.queue[len(r.queue)-1].full() {
@@ -94,7 +94,7 @@ func (r *Reader) batchFor(sku allocator.SKU) *readBatch {
 	}
 	batch := r.queue[len(r.queue)-1]
 	batch.skus = append(batch.skus, sku)
-	r.batchOf[sku] = batch
+	r.batchBySKU[sku] = batch
 	return batch
 }
 
@@ -102,7 +102,7 @@ func (b *readBatch) full() bool { return len(b.skus) == shardrpc.MaxLook }
 
 // startDueBatches starts the batches that are full or have waited long enough. r.mu must be held.
 func (r *Reader) startDueBatches() {
-	for len(r.queue) > 0 && r.active < maxActiveReads {
+	for len(r.queue) > 0 && r.activeReads < maxActiveReads {
 		batch := r.queue[0]
 		wait := r.interval() - time.Since(r.lastStart)
 		if wait > 0 && !batch.full() {
@@ -112,10 +112,10 @@ func (r *Reader) startDueBatches() {
 		r.queue[0] = nil
 		r.queue = r.queue[1:]
 		for _, sku := range batch.skus {
-			delete(r.batchOf, sku)
-			r.queued -= len(batch.requests[sku])
+			delete(r.batchBySKU, sku)
+			r.queuedRequests -= len(batch.requests[sku])
 		}
-		r.active++
+		r.activeReads++
 		r.lastStart = time.Now()
 		go r.run(batch, r.lastStart)
 	}
@@ -124,7 +124,7 @@ func (r *Reader) startDueBatches() {
 // interval returns the minimum time between the starts of two reads. A running read extends the interval, so that
 // batches grow under load, but a stalled read does not block later ones. r.mu must be held.
 func (r *Reader) interval() time.Duration {
-	if r.active > 0 {
+	if r.activeReads > 0 {
 		return maxReadInterval
 	}
 	return min(time.Duration(r.activeShards())*readIntervalPerShard, maxReadInterval)
@@ -152,7 +152,7 @@ func (r *Reader) run(batch *readBatch, started time.Time) {
 	results := r.cluster.ReadStock(ctx, shardrpc.StockQuery{
 		SKUs:      batch.skus,
 		Strong:    batch.strong,
-		SlowAfter: askTimeout,
+		SlowAfter: slowReadTimeout,
 		OnSlow: func(partial []shardrpc.Gathered) {
 			slow = true
 			batch.deliver(started, partial)
@@ -170,9 +170,9 @@ func (r *Reader) run(batch *readBatch, started time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if slow {
-		r.late--
+		r.lateReads--
 	} else {
-		r.active--
+		r.activeReads--
 	}
 	r.startDueBatches()
 }
@@ -181,10 +181,10 @@ func (r *Reader) run(batch *readBatch, started time.Time) {
 func (r *Reader) markLate() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.active--
-	r.late++
+	r.activeReads--
+	r.lateReads++
 	r.startDueBatches()
-	return r.late <= maxLateReads
+	return r.lateReads <= maxLateReads
 }
 
 func (b *readBatch) deliver(asOf time.Time, results []shardrpc.Gathered) {

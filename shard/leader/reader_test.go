@@ -70,15 +70,15 @@ func TestStalledReadsAreBoundedAndDoNotDelayOthers(t *testing.T) {
 func TestRejectedCartListsShortagesFromSeveralBatches(t *testing.T) {
 	const lines = 2000
 	var reads atomic.Int64
-	countReads := func(_ *simShard, cfg *Config) { cfg.Cluster = looks{cfg.Cluster, &reads} }
-	inBubble(t, 2, 1, func(t *testing.T, c *simCluster) {
+	countReads := func(_ *simShard, cfg *Config) { cfg.Cluster = readCountingCluster{cfg.Cluster, &reads} }
+	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
 		var needs []waitqueue.Need
 		for i := range lines {
 			needs = append(needs, waitqueue.Need{SKU: allocator.SKU(fmt.Sprint("sku-", i)), Quantity: 1})
 		}
 		cause := allocator.Result{Code: allocator.CodeInsufficientStock, SKU: needs[0].SKU, Requested: 1}
 		responses := make(chan shardrpc.Response, 1)
-		c.shards[0].stock.refuse(needs, cause, time.Now().Add(time.Second), func(r shardrpc.Response) { responses <- r })
+		c.shards[0].frontend.rejectOutOfStock(needs, cause, time.Now().Add(time.Second), func(r shardrpc.Response) { responses <- r })
 
 		// The test compares encodings, because the decoder accepts at most allocator.MaxLines shortages.
 		want := cause
@@ -114,19 +114,19 @@ func TestDeposedLeaderDoesNotRejectAKeyThatItsSuccessorServed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	successor := &simShard{state: state, next: make(chan struct{})}
+	successor := &simShard{state: state, nextApply: make(chan struct{})}
 	readFromSuccessor := func(_ *simShard, cfg *Config) { cfg.Cluster = successorCluster{cfg.Cluster, successor} }
-	inBubble(t, 1, 1, func(t *testing.T, c *simCluster) {
+	runCluster(t, 1, 1, func(t *testing.T, c *simCluster) {
 		deposed := c.shards[0]
 		create := &allocator.PutSKU{Key: allocator.Key{2}, SKU: "cup", HasOnHand: true}
 		restock := &allocator.Restock{Key: allocator.Key{3}, SKU: "cup", Quantity: 1}
 		deposed.apply(create.AppendTo(nil))
-		for _, command := range []allocator.Command{create, restock, reserve(1, "cup", 1)} {
+		for _, command := range []allocator.Command{create, restock, newReserve(1, "cup", 1)} {
 			if code := allocator.ResultCode(successor.apply(command.AppendTo(nil)).Result); code != allocator.CodeOK {
 				t.Fatalf("expected the successor to apply %T, got %v", command, code)
 			}
 		}
-		if result, response := deposed.do(t, reserve(1, "cup", 1), time.Second); response.Outcome == shardrpc.Applied {
+		if result, response := deposed.proposeAndWait(t, newReserve(1, "cup", 1), time.Second); response.Outcome == shardrpc.Applied {
 			t.Errorf("expected no decision from the deposed leader, got %v", result.Code)
 		}
 	}, readFromSuccessor)

@@ -39,22 +39,22 @@ type simCluster struct {
 
 // simShard is one shard: the Replica of its Stock.
 type simShard struct {
-	cluster *simCluster
-	shard   allocator.ShardID
-	stock   *Stock
-	hold    func(*raftfsm.Item) bool // takes commands out of the log; nil: none
-	full    atomic.Bool              // there is no room for more reservations
+	cluster   *simCluster
+	shard     allocator.ShardID
+	frontend  *Stock
+	intercept func(*raftfsm.Item) bool // takes commands out of the log; nil: none
+	full      atomic.Bool              // there is no room for more reservations
 
-	mu    sync.Mutex
-	state *ledger.State
-	next  chan struct{} // closed when the next command has been applied
-	down  bool          // not reachable from other shards
+	mu        sync.Mutex
+	state     *ledger.State
+	nextApply chan struct{} // closed when the next command has been applied
+	down      bool          // not reachable from other shards
 }
 
-// option changes how the stock of a shard is made.
-type option func(s *simShard, cfg *Config)
+// configOption changes how the stock of a shard is made.
+type configOption func(s *simShard, cfg *Config)
 
-func newSimCluster(t *testing.T, ctx context.Context, shards int, seed uint64, options ...option) *simCluster {
+func newSimCluster(t *testing.T, ctx context.Context, shards int, seed uint64, options ...configOption) *simCluster {
 	t.Helper()
 	c := &simCluster{jitter: 4 * time.Millisecond, rand: rand.New(rand.NewPCG(seed, 0))}
 	metrics := NewMetrics(prometheus.NewRegistry())
@@ -65,7 +65,7 @@ func newSimCluster(t *testing.T, ctx context.Context, shards int, seed uint64, o
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.shards = append(c.shards, &simShard{cluster: c, shard: i, state: st, next: make(chan struct{})})
+		c.shards = append(c.shards, &simShard{cluster: c, shard: i, state: st, nextApply: make(chan struct{})})
 	}
 	for _, s := range c.shards {
 		cfg := Config{
@@ -76,17 +76,17 @@ func newSimCluster(t *testing.T, ctx context.Context, shards int, seed uint64, o
 			o(s, &cfg)
 		}
 		cfg.Reader = NewReader(ctx, cfg.Cluster, cfg.Selling)
-		s.stock = New(cfg)
+		s.frontend = New(cfg)
 	}
 	for _, s := range c.shards {
-		go s.stock.Run(ctx)
+		go s.frontend.Run(ctx)
 	}
 	synctest.Wait() // they lead
 	return c
 }
 
-// inBubble runs f with a cluster in virtual time.
-func inBubble(t *testing.T, shards int, seed uint64, f func(t *testing.T, c *simCluster), options ...option) {
+// runCluster runs f with a cluster in virtual time.
+func runCluster(t *testing.T, shards int, seed uint64, f func(t *testing.T, c *simCluster), options ...configOption) {
 	t.Helper()
 	simtime.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -95,8 +95,8 @@ func inBubble(t *testing.T, shards int, seed uint64, f func(t *testing.T, c *sim
 	})
 }
 
-// lost draws whether something gets lost.
-func (c *simCluster) lost() bool {
+// drawLoss draws whether something gets lost.
+func (c *simCluster) drawLoss() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.rand.Float64() < c.loss
@@ -109,8 +109,8 @@ func (c *simCluster) setLoss(loss float64) {
 	c.loss = loss
 }
 
-// delay draws how long a commit or a hop takes.
-func (c *simCluster) delay() time.Duration {
+// drawDelay draws how long a commit or a hop takes.
+func (c *simCluster) drawDelay() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return time.Millisecond + time.Duration(c.rand.Float64()*float64(c.jitter))
@@ -126,17 +126,17 @@ func (s *simShard) NoRoom() shardrpc.Reason {
 
 // Submit implements Replica.
 func (s *simShard) Submit(it *raftfsm.Item) {
-	if s.hold != nil && s.hold(it) {
+	if s.intercept != nil && s.intercept(it) {
 		return
 	}
-	time.AfterFunc(s.cluster.delay(), func() {
+	time.AfterFunc(s.cluster.drawDelay(), func() {
 		if !time.Now().Before(it.Deadline) {
 			it.Done(raftfsm.Completion{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonDeadline})
 			return
 		}
 		it.Done(s.apply(it.Command))
 		for _, with := range it.With {
-			if s.hold == nil || !s.hold(with) {
+			if s.intercept == nil || !s.intercept(with) {
 				with.Done(s.apply(with.Command))
 			}
 		}
@@ -154,17 +154,17 @@ func (s *simShard) apply(command []byte) raftfsm.Completion {
 	if err != nil {
 		panic(err)
 	}
-	close(s.next)
-	s.next = make(chan struct{})
+	close(s.nextApply)
+	s.nextApply = make(chan struct{})
 	return raftfsm.Completion{Outcome: shardrpc.Applied, Result: result}
 }
 
-// logBehind is how far log time is behind the clock of the machine: who takes the one for the other does everything early.
-const logBehind = 2 * time.Hour
+// logTimeLag is how far log time is behind the clock of the machine: who takes the one for the other does everything early.
+const logTimeLag = 2 * time.Hour
 
 // Now implements Replica.
 func (s *simShard) Now() allocator.Millis {
-	return allocator.Millis(time.Now().Add(-logBehind).UnixMilli())
+	return allocator.Millis(time.Now().Add(-logTimeLag).UnixMilli())
 }
 
 // Response implements Replica.
@@ -186,7 +186,7 @@ func (s *simShard) Read(look func(*ledger.State)) {
 func (s *simShard) Applied() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.next
+	return s.nextApply
 }
 
 func (s *simShard) report(sku allocator.SKU) (r allocator.BucketReport) {
@@ -209,19 +209,19 @@ func (s *simShard) setDown(down bool) {
 // Propose implements Cluster: it takes a hop there and a hop back.
 func (c *simCluster) Propose(p *shardrpc.Proposal) {
 	to := c.shards[p.Shard]
-	time.AfterFunc(c.delay(), func() {
-		if !to.reachable() || c.lost() {
+	time.AfterFunc(c.drawDelay(), func() {
+		if !to.reachable() || c.drawLoss() {
 			p.Done(shardrpc.Response{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonUnreachable, Shard: p.Shard})
 			return
 		}
-		there := *p
-		there.Done = func(r shardrpc.Response) {
-			if c.lost() {
+		forwarded := *p
+		forwarded.Done = func(r shardrpc.Response) {
+			if c.drawLoss() {
 				r = shardrpc.Response{Outcome: shardrpc.Unknown, Reason: shardrpc.ReasonUnreachable, Shard: p.Shard}
 			}
-			time.AfterFunc(c.delay(), func() { p.Done(r) })
+			time.AfterFunc(c.drawDelay(), func() { p.Done(r) })
 		}
-		to.stock.Propose(&there)
+		to.frontend.Propose(&forwarded)
 	})
 }
 
@@ -247,7 +247,7 @@ func (c *simCluster) Buckets(ctx context.Context, sku allocator.SKU, strong bool
 	var wg sync.WaitGroup
 	for _, s := range c.shards {
 		wg.Go(func() {
-			hop := time.NewTimer(c.delay())
+			hop := time.NewTimer(c.drawDelay())
 			defer hop.Stop()
 			select {
 			case <-hop.C:
@@ -269,7 +269,7 @@ func (c *simCluster) Buckets(ctx context.Context, sku allocator.SKU, strong bool
 
 // Exist implements Cluster: it takes a hop there and back.
 func (c *simCluster) Exist(ctx context.Context, r shardrpc.ExistRequest) ([]bool, error) {
-	hop := time.NewTimer(2 * c.delay())
+	hop := time.NewTimer(2 * c.drawDelay())
 	defer hop.Stop()
 	select {
 	case <-hop.C:
@@ -289,21 +289,21 @@ func (c *simCluster) Exist(ctx context.Context, r shardrpc.ExistRequest) ([]bool
 }
 
 // propose proposes a command as a client would.
-func (s *simShard) propose(cmd allocator.Command, timeout, patience time.Duration) <-chan shardrpc.Response {
-	answer := make(chan shardrpc.Response, 2)
+func (s *simShard) propose(cmd allocator.Command, timeout, maxWait time.Duration) <-chan shardrpc.Response {
+	response := make(chan shardrpc.Response, 2)
 	p := &shardrpc.Proposal{
 		Shard: s.shard, Command: cmd.AppendTo(nil), Deadline: time.Now().Add(timeout),
-		Done: func(r shardrpc.Response) { answer <- r },
+		Done: func(r shardrpc.Response) { response <- r },
 	}
-	if patience > 0 {
-		p.WaitUntil = time.Now().Add(patience)
+	if maxWait > 0 {
+		p.WaitUntil = time.Now().Add(maxWait)
 	}
-	s.stock.Propose(p)
-	return answer
+	s.frontend.Propose(p)
+	return response
 }
 
-// do does so and waits for the answer.
-func (s *simShard) do(t *testing.T, cmd allocator.Command, timeout time.Duration) (allocator.Result, shardrpc.Response) {
+// proposeAndWait does so and waits for the answer.
+func (s *simShard) proposeAndWait(t *testing.T, cmd allocator.Command, timeout time.Duration) (allocator.Result, shardrpc.Response) {
 	t.Helper()
 	r := <-s.propose(cmd, timeout, 0)
 	var res allocator.Result
@@ -315,29 +315,29 @@ func (s *simShard) do(t *testing.T, cmd allocator.Command, timeout time.Duration
 	return res, r
 }
 
-// create makes a SKU on its anchor.
-func (c *simCluster) create(t *testing.T, sku allocator.SKU, units allocator.Quantity) {
+// createSKU makes a SKU on its anchor.
+func (c *simCluster) createSKU(t *testing.T, sku allocator.SKU, units allocator.Quantity) {
 	t.Helper()
 	anchor := c.shards[allocator.Anchor(sku, len(c.shards))]
 	key := allocator.Key{2}
 	copy(key[1:], sku)
 	put := &allocator.PutSKU{Key: key, SKU: sku, HasOnHand: true, OnHand: units}
-	if res, _ := anchor.do(t, put, time.Minute); res.Code != allocator.CodeOK {
+	if res, _ := anchor.proposeAndWait(t, put, time.Minute); res.Code != allocator.CodeOK {
 		t.Fatalf("create %s: %v", sku, res.Code)
 	}
 }
 
-// sum adds up a SKU over all shards.
-func (c *simCluster) sum(sku allocator.SKU) (available, reserved, moving allocator.Quantity) {
+// totalLevels adds up a SKU over all shards.
+func (c *simCluster) totalLevels(sku allocator.SKU) (available, reserved, inTransit allocator.Quantity) {
 	for _, s := range c.shards {
 		r := s.report(sku)
 		available += r.Available
 		reserved += r.Reserved
 		for _, m := range r.Outbox {
-			moving += m.Quantity
+			inTransit += m.Quantity
 		}
 	}
-	return available, reserved, moving
+	return available, reserved, inTransit
 }
 
 // balance audits a SKU.
@@ -346,16 +346,16 @@ func (c *simCluster) balance(t *testing.T, sku allocator.SKU) allocator.Balance 
 	return c.Buckets(t.Context(), sku, false).Cut.Balance()
 }
 
-// applied adds up the commands of all shards.
-func (c *simCluster) applied() (sum uint64) {
+// appliedCommands adds up the commands of all shards.
+func (c *simCluster) appliedCommands() (sum uint64) {
 	for _, s := range c.shards {
 		s.Read(func(st *ledger.State) { sum += st.Applied() })
 	}
 	return sum
 }
 
-// skuOn is a name for a SKU whose anchor is the shard.
-func skuOn(shard allocator.ShardID, shards int, name string) allocator.SKU {
+// skuAnchoredAt is a name for a SKU whose anchor is the shard.
+func skuAnchoredAt(shard allocator.ShardID, shards int, name string) allocator.SKU {
 	for i := 0; ; i++ {
 		if sku := allocator.SKU(fmt.Sprintf("%s-%d", name, i)); allocator.Anchor(sku, shards) == shard {
 			return sku

@@ -8,9 +8,9 @@ import (
 
 // metrics are those of a Table.
 type metrics struct {
-	polls  *prometheus.CounterVec // by result
-	age    prometheus.Histogram
-	wanted prometheus.Gauge
+	polls       *prometheus.CounterVec // by result
+	age         prometheus.Histogram
+	trackedSKUs prometheus.Gauge
 }
 
 // Results of a poll.
@@ -31,13 +31,13 @@ func newMetrics(r prometheus.Registerer) *metrics {
 			Buckets:                     []float64{.005, .01, .015, .02, .03, .04, .05, .075, .1, .25, 1, 10},
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}),
-		wanted: prometheus.NewGauge(prometheus.GaugeOpts{
+		trackedSKUs: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "stockade_levels_wanted_skus",
 			Help: "SKUs that the stock level cache is currently keeping up to date.",
 		}),
 	}
 	if r != nil {
-		r.MustRegister(m.polls, m.age, m.wanted)
+		r.MustRegister(m.polls, m.age, m.trackedSKUs)
 	}
 	return m
 }

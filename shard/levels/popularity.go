@@ -8,11 +8,11 @@ import (
 )
 
 const (
-	// freeSlots is how many SKUs the table accepts on their first use. It covers the SKUs of a flash sale.
-	freeSlots = 16
-	// popularUses is how often any further SKU must be used within popularityWindow. Every poll looks up every SKU
+	// maxSKUsOnFirstUse is how many SKUs the table accepts on their first use. It covers the SKUs of a flash sale.
+	maxSKUsOnFirstUse = 16
+	// minPopularUses is how often any further SKU must be used within popularityWindow. Every poll looks up every SKU
 	// in the table, so a batched read is cheaper for a SKU that is used less often.
-	popularUses      = 10
+	minPopularUses   = 10
 	popularityWindow = time.Second
 	// maxCountedSKUs limits the SKUs that are counted in one window. When it is reached, a new window starts.
 	maxCountedSKUs = 16_384
@@ -34,5 +34,5 @@ func (p *popularity) record(sku allocator.SKU, now instant) bool {
 		p.windowStart = now
 	}
 	p.uses[sku]++
-	return p.uses[sku] >= popularUses
+	return p.uses[sku] >= minPopularUses
 }

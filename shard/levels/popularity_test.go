@@ -17,17 +17,17 @@ func TestRarelyUsedSKUsAreNotPolled(t *testing.T) {
 		table := NewTable(Config{Directory: directory})
 		defer table.Close()
 
-		for range 2 * popularUses {
+		for range 2 * minPopularUses {
 			for i := range 500 {
 				table.Want(allocator.SKU(fmt.Sprint("catalogue-", i)))
 			}
 			<-time.After(popularityWindow / 2)
 		}
-		if got := table.wants.len(); got != freeSlots {
-			t.Errorf("expected %d polled SKUs, got %d", freeSlots, got)
+		if got := table.tracked.len(); got != maxSKUsOnFirstUse {
+			t.Errorf("expected %d polled SKUs, got %d", maxSKUsOnFirstUse, got)
 		}
-		for use := 1; use <= popularUses; use++ {
-			if kept, want := table.Want("popular"), use == popularUses; kept != want {
+		for use := 1; use <= minPopularUses; use++ {
+			if kept, want := table.Want("popular"), use == minPopularUses; kept != want {
 				t.Errorf("use %d of a popular SKU: expected Want to return %v, got %v", use, want, kept)
 			}
 		}

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// probeMemory is how many polls of a stream are remembered with the moment of their arrival. A
+	// pollHistory is how many polls of a stream are remembered with the moment of their arrival. A
 	// proof that is older than the oldest, half a second at the usual pace, is of no use.
-	probeMemory = 64
+	pollHistory = 64
 
 	// maxReplyRows bounds a reply, whose reports and their flows count one each. A report has some
 	// 350 bytes and a flow 50, so that is 9 MB at the very most. The rest follows in the next reply.
@@ -41,74 +41,74 @@ type Replica interface {
 	Rate(sku allocator.SKU) float64
 }
 
-// stream answers the polls of one subscriber: with what has changed of its SKUs in the shards that
+// streamServer answers the polls of one subscriber: with what has changed of its SKUs in the shards that
 // are led here, and as of which poll that is complete (the proof is in DESIGN.md).
-type stream struct {
-	table    *Table // asks the other nodes for their terms
-	self     shardrpc.NodeID
-	replicas func() []Replica
-	sent     prometheus.Counter
+type streamServer struct {
+	table       *Table // asks the other nodes for their terms
+	self        shardrpc.NodeID
+	replicas    func() []Replica
+	sentReports prometheus.Counter
 
-	skus    map[allocator.SKU]bool
-	changes int // of skus
-	probes  [probeMemory]probe
-	count   uint64 // polls that came
-	told    map[allocator.ShardID]*told
+	skus                map[allocator.SKU]bool
+	subscriptionVersion int // of skus
+	polls               [pollHistory]receivedPoll
+	pollCount           uint64 // polls that came
+	sent                map[allocator.ShardID]*sentState
 }
 
-// probe is a poll that arrived.
-type probe struct {
+// receivedPoll is a poll that arrived.
+type receivedPoll struct {
 	number  uint64
-	arrived moment
+	arrived sequence
 }
 
-// told is what the subscriber knows of a shard that was in the last reply.
-type told struct {
-	marks    map[allocator.SKU]ledger.LevelMark
-	applied  uint64 // the last entry, before the state was read
-	changes  int    // of the stream's SKUs, then
-	complete bool   // it was read to the end
+// sentState is what the subscriber knows of a shard that was in the last reply.
+type sentState struct {
+	marks               map[allocator.SKU]ledger.LevelMark
+	appliedIndex        uint64 // the last entry, before the state was read
+	subscriptionVersion int    // of the stream's SKUs, then
+	complete            bool   // it was read to the end
 }
 
 // Stream opens a stream for a subscriber. It answers from the replicas that this node, self, has at the
 // time. The Table is this node's. It counts what it tells.
-func (t *Table) Stream(self shardrpc.NodeID, replicas func() []Replica, sent prometheus.Counter) shardrpc.LevelStream {
-	return &stream{
-		table: t, self: self, replicas: replicas, sent: sent,
-		skus: make(map[allocator.SKU]bool), told: make(map[allocator.ShardID]*told),
+func (t *Table) Stream(self shardrpc.NodeID, replicas func() []Replica, sentReports prometheus.Counter) shardrpc.LevelStream {
+	return &streamServer{
+		table: t, self: self, replicas: replicas, sentReports: sentReports,
+		skus: make(map[allocator.SKU]bool), sent: make(map[allocator.ShardID]*sentState),
 	}
 }
 
 // Poll implements shardrpc.LevelStream. It does not wait for anything.
-func (s *stream) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc.LevelsReply, error) {
+func (s *streamServer) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc.LevelsReply, error) {
 	reply := shardrpc.LevelsReply{Probe: r.Probe}
 	if err := s.subscribe(r); err != nil {
 		return reply, err
 	}
-	s.probes[s.count%probeMemory] = probe{r.Probe, s.table.terms.now()}
-	s.count++
-	before := s.told
-	s.told = make(map[allocator.ShardID]*told, len(before)) // a shard that is led again later comes with all SKUs
-	room, voters := maxReplyRows, 0
+	s.polls[s.pollCount%pollHistory] = receivedPoll{r.Probe, s.table.terms.nextSequence()}
+	s.pollCount++
+	previous := s.sent
+	s.sent = make(map[allocator.ShardID]*sentState, len(previous)) // a shard that is led again later comes with all SKUs
+	rowsLeft, voters := maxReplyRows, 0
 	for _, r := range s.replicas() {
 		if term, ok := r.VotingTerm(); ok {
 			reply.Terms = append(reply.Terms, shardrpc.ShardTerm{Shard: r.Shard(), Term: term})
 		}
-		proven, n, leads := s.proven(r)
+		proven, shardVoters, leads := s.proveLeadership(r)
 		if !leads {
 			continue
 		}
-		voters = max(voters, n)
-		t := before[r.Shard()]
-		if t == nil {
-			t = &told{marks: make(map[allocator.SKU]ledger.LevelMark)}
+		voters = max(voters, shardVoters)
+		sent := previous[r.Shard()]
+		if sent == nil {
+			sent = &sentState{marks: make(map[allocator.SKU]ledger.LevelMark)}
 		}
-		s.told[r.Shard()] = t
-		levels := shardrpc.ShardLevels{Shard: r.Shard(), Changed: s.changed(r, t, &room)} // read after the proof
-		if t.complete {
-			levels.AsOf = s.newest(proven)
+		s.sent[r.Shard()] = sent
+		levels := shardrpc.ShardLevels{Shard: r.Shard(), Changed: s.changedReports(r, sent, &rowsLeft)} // read after the proof
+		if sent.complete {
+			levels.AsOf = s.newestPollBefore(proven)
 		}
-		s.sent.Add(float64(len(levels.Changed)))
+		s.sentReports.Add(float64(len(levels.Changed)))
 		reply.Shards = append(reply.Shards, levels)
 	}
 	// Polls for terms alone must not cause further polls, or nodes would keep each other awake.
@@ -119,15 +119,15 @@ func (s *stream) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc.Lev
 }
 
 // subscribe changes which SKUs are asked for.
-func (s *stream) subscribe(r shardrpc.LevelsRequest) error {
+func (s *streamServer) subscribe(r shardrpc.LevelsRequest) error {
 	if len(r.Add)+len(r.Drop) == 0 {
 		return nil
 	}
-	s.changes++
+	s.subscriptionVersion++
 	for _, sku := range r.Drop {
 		delete(s.skus, sku)
-		for _, t := range s.told {
-			delete(t.marks, sku)
+		for _, sent := range s.sent {
+			delete(sent.marks, sku)
 		}
 	}
 	for _, sku := range r.Add {
@@ -139,9 +139,9 @@ func (s *stream) subscribe(r shardrpc.LevelsRequest) error {
 	return nil
 }
 
-// newest is the newest poll that arrived before a moment; 0: none.
-func (s *stream) newest(before moment) (number uint64) {
-	for _, p := range s.probes {
+// newestPollBefore is the newest poll that arrived before a moment; 0: none.
+func (s *streamServer) newestPollBefore(before sequence) (number uint64) {
+	for _, p := range s.polls {
 		if p.arrived < before {
 			number = max(number, p.number)
 		}
@@ -149,54 +149,54 @@ func (s *stream) newest(before moment) (number uint64) {
 	return number
 }
 
-// proven is the latest moment before which surely nobody led a shard in a later term than this
+// proveLeadership is the latest moment before which surely nobody led a shard in a later term than this
 // replica: a majority of the voters were in its term then. 0: that is not known.
-func (s *stream) proven(r Replica) (at moment, voters int, leads bool) {
-	now := s.table.terms.now() // before the term is read
+func (s *streamServer) proveLeadership(r Replica) (at sequence, voters int, leads bool) {
+	now := s.table.terms.nextSequence() // before the term is read
 	term, leads := r.ServingTerm()
 	if !leads {
 		return 0, 0, false
 	}
-	all := r.Voters()
-	moments := make([]moment, len(all))
-	for i, id := range all {
+	voterIDs := r.Voters()
+	confirmed := make([]sequence, len(voterIDs))
+	for i, id := range voterIDs {
 		if id == s.self {
-			moments[i] = now
+			confirmed[i] = now
 		} else {
-			moments[i] = s.table.terms.agreed(id, r.Shard(), term)
+			confirmed[i] = s.table.terms.lastConfirmed(id, r.Shard(), term)
 		}
 	}
-	slices.Sort(moments)
-	if minority := (len(all) - 1) / 2; len(all) > 0 {
-		at = moments[minority]
+	slices.Sort(confirmed)
+	if minority := (len(voterIDs) - 1) / 2; len(voterIDs) > 0 {
+		at = confirmed[minority]
 	}
-	return at, len(all), true
+	return at, len(voterIDs), true
 }
 
-// changed reads what the subscriber does not know yet. Unless something was applied since, or it
+// changedReports reads what the subscriber does not know yet. Unless something was applied since, or it
 // asks for other SKUs, that is nothing.
-func (s *stream) changed(r Replica, t *told, room *int) (all []allocator.BucketReport) {
+func (s *streamServer) changedReports(r Replica, sent *sentState, rowsLeft *int) (reports []allocator.BucketReport) {
 	applied := r.AppliedIndex()
-	if t.complete && t.applied == applied && t.changes == s.changes {
+	if sent.complete && sent.appliedIndex == applied && sent.subscriptionVersion == s.subscriptionVersion {
 		return nil
 	}
-	t.applied, t.changes, t.complete = applied, s.changes, true
+	sent.appliedIndex, sent.subscriptionVersion, sent.complete = applied, s.subscriptionVersion, true
 	r.Read(func(st *ledger.State) {
 		for sku := range s.skus {
 			mark := st.LevelMark(sku)
-			if last, ok := t.marks[sku]; ok && last == mark {
+			if last, ok := sent.marks[sku]; ok && last == mark {
 				continue
 			}
-			if *room <= 0 {
-				t.complete = false
+			if *rowsLeft <= 0 {
+				sent.complete = false
 				return
 			}
 			report := st.Level(sku)
 			report.Rate = r.Rate(sku)
-			t.marks[sku] = mark
-			all = append(all, report)
-			*room -= 1 + len(report.Flows)
+			sent.marks[sku] = mark
+			reports = append(reports, report)
+			*rowsLeft -= 1 + len(report.Flows)
 		}
 	})
-	return all
+	return reports
 }

@@ -55,7 +55,7 @@ func openStream(t *testing.T, replicas ...Replica) func(add, drop []allocator.SK
 	d := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: len(replicas)})
 	table := NewTable(Config{Directory: d})
 	t.Cleanup(func() {
-		if table.busy() {
+		if table.shouldPoll() {
 			t.Error("a node without others polls them for their terms")
 		}
 		table.Close()
@@ -69,8 +69,8 @@ func openStream(t *testing.T, replicas ...Replica) func(add, drop []allocator.SK
 	}
 }
 
-// TestStreamTellsChanges polls a node that is alone, so that each answer is as of its poll.
-func TestStreamTellsChanges(t *testing.T) {
+// TestStreamReportsChanges polls a node that is alone, so that each answer is as of its poll.
+func TestStreamReportsChanges(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		r := newFakeReplica(t, 0, 1)
 		r.put(t, "a")
@@ -112,9 +112,9 @@ func TestStreamTellsChanges(t *testing.T) {
 	})
 }
 
-// TestLongRepliesAreDivided asks for more than one reply takes, and for more than a stream does.
+// TestLongRepliesAreSplit asks for more than one reply takes, and for more than a stream does.
 // What was not told to the end is not as of anything.
-func TestLongRepliesAreDivided(t *testing.T) {
+func TestLongRepliesAreSplit(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		const shards = 30
 		var replicas []Replica

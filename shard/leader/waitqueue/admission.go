@@ -28,15 +28,15 @@ const (
 
 // Receive tells the course of a reservation by what the log would answer now, and whether there is a
 // line for a SKU of it.
-func Receive(o ledger.Outlook, lined bool) Course {
+func Receive(outcome ledger.Outlook, hasQueue bool) Course {
 	switch {
-	case o.Seen: // only the log has the first answer
+	case outcome.Seen: // only the log has the first answer
 		return ToLog
-	case o.Code == allocator.CodeInsufficientStock:
+	case outcome.Code == allocator.CodeInsufficientStock:
 		return Short
-	case o.Code == allocator.CodeOK && lined:
+	case outcome.Code == allocator.CodeOK && hasQueue:
 		return ToLine
-	case o.Code == allocator.CodeSKUUnknown, o.Code == allocator.CodeSKUNotFound:
+	case outcome.Code == allocator.CodeSKUUnknown, outcome.Code == allocator.CodeSKUNotFound:
 		return ToAnchor
 	}
 	return ToLog
@@ -46,28 +46,28 @@ func Receive(o ledger.Outlook, lined bool) Course {
 // which would answer o now. That is so for a reservation whose key is new and against which nothing
 // else speaks. For other commands (reserve is false) there is no such preview: another attempt of a
 // late confirmation, say, may have succeeded meanwhile, and only the log knows.
-func OnlyShort(o ledger.Outlook, reserve bool) bool {
-	return reserve && !o.Seen &&
-		(o.Code == allocator.CodeInsufficientStock || o.Code == allocator.CodeSKUUnknown || o.Code == allocator.CodeSKUNotFound)
+func OnlyShort(outcome ledger.Outlook, isReserve bool) bool {
+	return isReserve && !outcome.Seen &&
+		(outcome.Code == allocator.CodeInsufficientStock || outcome.Code == allocator.CodeSKUUnknown || outcome.Code == allocator.CodeSKUNotFound)
 }
 
 // Needs tells what a command waits for that the log found short, and whether some SKU has no bucket
 // here. A reservation, a late confirmation, which takes its units again, and a change need all their lines and
 // not only what is short now. So all its attempts stand in the same lines, and none is served after a later
 // one was refused.
-func Needs(command []byte, short *allocator.Result) (needs []Need, blind bool) {
-	for _, s := range short.Shortages {
+func Needs(command []byte, result *allocator.Result) (needs []Need, policyUnchecked bool) {
+	for _, s := range result.Shortages {
 		needs = append(needs, Need{s.SKU, s.Requested})
-		blind = blind || !s.Known
+		policyUnchecked = policyUnchecked || !s.Known
 	}
-	if lines := linesOf(command, short); len(lines) > 0 {
+	if lines := linesTakenBy(command, result); len(lines) > 0 {
 		needs = NeedsFor(lines)
 	}
-	return needs, blind
+	return needs, policyUnchecked
 }
 
-// linesOf is what a command takes together; nil: it is about one SKU.
-func linesOf(command []byte, short *allocator.Result) []allocator.Line {
+// linesTakenBy is what a command takes together; nil: it is about one SKU.
+func linesTakenBy(command []byte, result *allocator.Result) []allocator.Line {
 	cmd, err := allocator.DecodeCommand(command)
 	if err != nil {
 		return nil
@@ -78,29 +78,29 @@ func linesOf(command []byte, short *allocator.Result) []allocator.Line {
 	case *allocator.Exchange:
 		return cmd.Lines
 	case *allocator.Change:
-		return growing(cmd.Lines, short.Reservation.Lines)
+		return addedLines(cmd.Lines, result.Reservation.Lines)
 	case *allocator.Confirm:
 		if len(cmd.Lines) > 0 {
 			return cmd.Lines
 		}
-		return short.Reservation.Lines
+		return result.Reservation.Lines
 	}
 	return nil
 }
 
-// growing is what a change takes beyond what its reservation holds.
-func growing(wants, has []allocator.Line) (more []allocator.Line) {
-	reserved := make(map[allocator.SKU]allocator.Quantity, len(has))
-	for _, l := range has {
+// addedLines is what a change takes beyond what its reservation holds.
+func addedLines(requested, current []allocator.Line) (added []allocator.Line) {
+	reserved := make(map[allocator.SKU]allocator.Quantity, len(current))
+	for _, l := range current {
 		reserved[l.SKU] += l.Quantity
 	}
-	for _, l := range wants {
+	for _, l := range requested {
 		l.Quantity -= reserved[l.SKU]
 		if l.Quantity > 0 {
-			more = append(more, l)
+			added = append(added, l)
 		}
 	}
-	return more
+	return added
 }
 
 // NeedsFor is what a reservation needs.
@@ -125,16 +125,16 @@ type Levels interface {
 // SoldOut finds a line of a reservation for which there are too few units in all shards together, and
 // tells how many there are, fewer than it asks for. applied is how many commands the home had applied
 // when it saw that the reservation is short.
-func SoldOut(l Levels, lines []allocator.Line, home allocator.ShardID, applied uint64) (short allocator.Line, left allocator.Quantity, ok bool) {
-	for _, want := range lines {
-		if !l.SoldOut(want.SKU, want.Quantity) {
+func SoldOut(l Levels, lines []allocator.Line, home allocator.ShardID, applied uint64) (short allocator.Line, available allocator.Quantity, ok bool) {
+	for _, line := range lines {
+		if !l.SoldOut(line.SKU, line.Quantity) {
 			continue
 		}
-		cut, _, known := l.Cut(want.SKU)
+		cut, _, known := l.Cut(line.SKU)
 		if !known || !Current(cut, home, applied) {
 			return short, 0, false
 		}
-		return want, min(cut.Units(), want.Quantity-1), true
+		return line, min(cut.Units(), line.Quantity-1), true
 	}
 	return short, 0, false
 }
@@ -158,13 +158,13 @@ type Asked struct {
 // Give decides how many units another shard gets for a pull. It returns false if there is nothing to send, not even
 // an empty bucket. The shard gets what its claims need and a part of the unclaimed units, so that its next
 // reservations need no pull. A SKU that keeps its stock at the anchor gets only what the claims need.
-func (d *Desk) Give(a Asked) (units allocator.Quantity, ok bool) {
-	have := d.local.Level(a.SKU)
-	units, free := d.Yield(a.SKU, have.Available, a.By, a.Claims)
-	if unclaimed := free - units; units > 0 && unclaimed > 0 && !have.Policy.KeepsStockAtAnchor() {
-		units += extraGrant(&have, unclaimed)
+func (s *Desk) Give(pull Asked) (units allocator.Quantity, ok bool) {
+	bucket := s.local.Level(pull.SKU)
+	units, free := s.Yield(pull.SKU, bucket.Available, pull.By, pull.Claims)
+	if unclaimed := free - units; units > 0 && unclaimed > 0 && !bucket.Policy.KeepsStockAtAnchor() {
+		units += extraGrant(&bucket, unclaimed)
 	}
-	return min(units, allocator.MaxQuantity), have.Known && (units > 0 || a.Open)
+	return min(units, allocator.MaxQuantity), bucket.Known && (units > 0 || pull.Open)
 }
 
 // extraGrant returns how many of a bucket's unclaimed units are added to a pull. The grant is proportional, so the

@@ -10,8 +10,8 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// TestReceive has each outcome foreseen of a reservation, with a line and without.
-func TestReceive(t *testing.T) {
+// TestDecide has each outcome foreseen of a reservation, with a line and without.
+func TestDecide(t *testing.T) {
 	for _, tt := range []struct {
 		o             ledger.Outlook
 		alone, behind Course
@@ -35,8 +35,8 @@ func TestReceive(t *testing.T) {
 	}
 }
 
-// TestNeeds: what takes units together needs all of them, whatever is short of it now.
-func TestNeeds(t *testing.T) {
+// TestNeedsAfterShortage: what takes units together needs all of them, whatever is short of it now.
+func TestNeedsAfterShortage(t *testing.T) {
 	a, b := allocator.Line{SKU: "a", Quantity: 1}, allocator.Line{SKU: "b", Quantity: 2}
 	short := allocator.Result{
 		Reservation: allocator.Reservation{Lines: []allocator.Line{a, b}},
@@ -52,31 +52,31 @@ func TestNeeds(t *testing.T) {
 		{&allocator.Confirm{ID: id, Lines: []allocator.Line{b}}, []Need{Need(b)}},
 		{&allocator.Adjust{Key: allocator.Key{1}, SKU: "b", Delta: -2}, []Need{Need(b)}},
 	} {
-		if needs, blind := Needs(tt.cmd.AppendTo(nil), &short); !slices.Equal(needs, tt.want) || blind {
-			t.Errorf("%T needs %v, blind: %v; want %v", tt.cmd, needs, blind, tt.want)
+		if needs, policyUnchecked := Needs(tt.cmd.AppendTo(nil), &short); !slices.Equal(needs, tt.want) || policyUnchecked {
+			t.Errorf("%T needs %v, blind: %v; want %v", tt.cmd, needs, policyUnchecked, tt.want)
 		}
 	}
 	short.Shortages = append(short.Shortages, allocator.Shortage{SKU: "c", Requested: 1})
-	if _, blind := Needs((&allocator.Confirm{ID: id}).AppendTo(nil), &short); !blind {
+	if _, policyUnchecked := Needs((&allocator.Confirm{ID: id}).AppendTo(nil), &short); !policyUnchecked {
 		t.Error("a SKU without a bucket here is overlooked")
 	}
 }
 
-// told has levels of a few SKUs.
-type told map[allocator.SKU]allocator.Cut
+// fixedLevels has levels of a few SKUs.
+type fixedLevels map[allocator.SKU]allocator.Cut
 
-func (l told) Cut(sku allocator.SKU) (allocator.Cut, time.Time, bool) {
+func (l fixedLevels) Cut(sku allocator.SKU) (allocator.Cut, time.Time, bool) {
 	cut, ok := l[sku]
 	return cut, time.Time{}, ok
 }
 
-func (l told) SoldOut(sku allocator.SKU, units allocator.Quantity) bool {
+func (l fixedLevels) SoldOut(sku allocator.SKU, units allocator.Quantity) bool {
 	return l[sku].Units() < units
 }
 
-// TestSoldOut needs levels of the home that are not newer than what was seen of it.
-func TestSoldOut(t *testing.T) {
-	levels := told{
+// TestFindSoldOutLine needs levels of the home that are not newer than what was seen of it.
+func TestFindSoldOutLine(t *testing.T) {
+	levels := fixedLevels{
 		"a": {{Shard: 0, Shards: 1, Known: true, Applied: 10, Available: 5}},
 		"b": {{Shard: 0, Shards: 1, Known: true, Applied: 10, Available: 2}},
 	}
@@ -95,9 +95,9 @@ func TestSoldOut(t *testing.T) {
 	}
 }
 
-// TestGive has a bucket opened, and nothing sent that nobody asked for.
-func TestGive(t *testing.T) {
-	levels := levelsOf{"a": {Known: true, Available: 10}, "b": {Known: true}}
+// TestGrant has a bucket opened, and nothing sent that nobody asked for.
+func TestGrant(t *testing.T) {
+	levels := fixedLocalState{"a": {Known: true, Available: 10}, "b": {Known: true}}
 	d := NewDesk(0, 2, levels)
 	claims := []Claim{{Parked: 1, Units: 4}}
 	for _, tt := range []struct {
@@ -138,37 +138,37 @@ func TestGrantsGrowWithTheStock(t *testing.T) {
 	} {
 		tt.bucket.Known = true
 		tt.bucket.Shards = 6
-		desk := NewDesk(0, 6, levelsOf{"a": tt.bucket})
-		got, _ := desk.Give(Asked{SKU: "a", By: 1, Claims: []Claim{{Parked: 1, Units: needed}}})
+		scheduler := NewDesk(0, 6, fixedLocalState{"a": tt.bucket})
+		got, _ := scheduler.Give(Asked{SKU: "a", By: 1, Claims: []Claim{{Parked: 1, Units: needed}}})
 		if got != tt.want {
 			t.Errorf("%s: expected %d units, got %d", tt.name, tt.want, got)
 		}
 	}
 }
 
-// levelsOf is a Local.
-type levelsOf map[allocator.SKU]allocator.BucketReport
+// fixedLocalState is a Local.
+type fixedLocalState map[allocator.SKU]allocator.BucketReport
 
-func (l levelsOf) Level(sku allocator.SKU) allocator.BucketReport { return l[sku] }
+func (l fixedLocalState) Level(sku allocator.SKU) allocator.BucketReport { return l[sku] }
 
-// TestScarcityIsForgotten after a second, and bounded.
-func TestScarcityIsForgotten(t *testing.T) {
+// TestScarceSKUsExpireAndAreBounded after a second, and bounded.
+func TestScarceSKUsExpireAndAreBounded(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	var s Scarcity
 	if !s.Empty(now) || s.Has("a", now) {
 		t.Error("something is scarce from the beginning")
 	}
 	s.Add("a", now)
-	if !s.Has("a", now.Add(scarceFor-1)) || s.Has("b", now) || s.Empty(now) {
+	if !s.Has("a", now.Add(scarceDuration-1)) || s.Has("b", now) || s.Empty(now) {
 		t.Error("a is not scarce, or b is")
 	}
-	if late := now.Add(scarceFor + 1); s.Has("a", late) || !s.Empty(late) {
+	if late := now.Add(scarceDuration + 1); s.Has("a", late) || !s.Empty(late) {
 		t.Error("it is never forgotten")
 	}
-	for i := range 2 * maxScarce {
+	for i := range 2 * maxScarceSKUs {
 		s.Add(allocator.SKU(rune(i+1)), now)
 	}
-	if len(s.until) > maxScarce {
+	if len(s.until) > maxScarceSKUs {
 		t.Errorf("%d SKUs are remembered", len(s.until))
 	}
 }

@@ -19,8 +19,8 @@ import (
 // Attempts are the reservations under way at one shard's leader, by their keys. P is what stands for an
 // attempt. The zero value is ready. All methods are safe for concurrent use.
 type Attempts[P any] struct {
-	mu    sync.Mutex
-	under map[allocator.Key][]P // the keys of which an attempt is made, with those that wait until it is answered
+	mu         sync.Mutex
+	inProgress map[allocator.Key][]P // the keys of which an attempt is made, with those that wait until it is answered
 }
 
 // Enter takes an attempt in. It is to be made if no other one of its key is under way; Answered must follow then.
@@ -28,22 +28,22 @@ type Attempts[P any] struct {
 func (a *Attempts[P]) Enter(key allocator.Key, p P) (first bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if more, ok := a.under[key]; ok {
-		a.under[key] = append(more, p)
+	if waiting, ok := a.inProgress[key]; ok {
+		a.inProgress[key] = append(waiting, p)
 		return false
 	}
-	if a.under == nil {
-		a.under = make(map[allocator.Key][]P)
+	if a.inProgress == nil {
+		a.inProgress = make(map[allocator.Key][]P)
 	}
-	a.under[key] = nil
+	a.inProgress[key] = nil
 	return true
 }
 
 // Answered says that the first attempt has its answer, and gives those that waited for it.
-func (a *Attempts[P]) Answered(key allocator.Key) (more []P) {
+func (a *Attempts[P]) Answered(key allocator.Key) (waiting []P) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	more = a.under[key]
-	delete(a.under, key)
-	return more
+	waiting = a.inProgress[key]
+	delete(a.inProgress, key)
+	return waiting
 }

@@ -32,7 +32,7 @@ func TestAttempts(t *testing.T) {
 	answered(key)
 	enter(key, "a1", true)
 	answered(key)
-	if len(all.under) != 0 {
-		t.Errorf("nothing is under way, and %d are kept", len(all.under))
+	if len(all.inProgress) != 0 {
+		t.Errorf("nothing is under way, and %d are kept", len(all.inProgress))
 	}
 }

@@ -14,22 +14,22 @@ import (
 func BenchmarkStep(b *testing.B) {
 	for _, entries := range []int{1, 128, 1024, MaxEntries} {
 		b.Run(fmt.Sprint("entries", entries), func(b *testing.B) {
-			c := &counter{now: start, here: map[allocator.SKU]*allocator.BucketReport{}}
-			c.desk = NewDesk(0, 3, c)
-			c.have("a", 0)
+			c := &schedulerTest{now: simStart, buckets: map[allocator.SKU]*allocator.BucketReport{}}
+			c.scheduler = NewDesk(0, 3, c)
+			c.setAvailable("a", 0)
 			for range entries {
-				c.desk.Park(Arrival{
-					Needs: []Need{{"a", 1}}, Parked: 1, Deadline: start.Add(time.Hour), WaitUntil: start.Add(time.Hour),
+				c.scheduler.Park(Arrival{
+					Needs: []Need{{"a", 1}}, Parked: 1, Deadline: simStart.Add(time.Hour), WaitUntil: simStart.Add(time.Hour),
 				})
 			}
-			c.picture("a", 0, 0, 0)
-			c.desk.Step(c.now)
+			c.deliverView("a", 0, 0, 0)
+			c.scheduler.Step(c.now)
 			b.ResetTimer()
 			b.ReportAllocs()
 			for b.Loop() {
-				c.have("a", 0)
-				if actions, _ := c.desk.Step(c.now); len(actions) > 0 {
-					b.Fatal(list(actions))
+				c.setAvailable("a", 0)
+				if actions, _ := c.scheduler.Step(c.now); len(actions) > 0 {
+					b.Fatal(describeActions(actions))
 				}
 			}
 		})
@@ -40,22 +40,22 @@ func BenchmarkStep(b *testing.B) {
 func BenchmarkServe(b *testing.B) {
 	const entries = 4096
 	for b.Loop() {
-		c := &counter{now: start, here: map[allocator.SKU]*allocator.BucketReport{}}
-		c.desk = NewDesk(0, 3, c)
-		c.have("a", 0)
+		c := &schedulerTest{now: simStart, buckets: map[allocator.SKU]*allocator.BucketReport{}}
+		c.scheduler = NewDesk(0, 3, c)
+		c.setAvailable("a", 0)
 		for range entries {
-			c.desk.Park(Arrival{Needs: []Need{{"a", 1}}, Parked: 1, Deadline: start.Add(time.Hour), WaitUntil: start.Add(time.Hour)})
+			c.scheduler.Park(Arrival{Needs: []Need{{"a", 1}}, Parked: 1, Deadline: simStart.Add(time.Hour), WaitUntil: simStart.Add(time.Hour)})
 		}
-		c.picture("a", 0, 0, 0)
-		c.desk.Step(c.now)
+		c.deliverView("a", 0, 0, 0)
+		c.scheduler.Step(c.now)
 		for range entries {
-			c.have("a", 1)
-			actions, _ := c.desk.Step(c.now)
+			c.setAvailable("a", 1)
+			actions, _ := c.scheduler.Step(c.now)
 			if len(actions) != 1 || actions[0].Kind != Propose {
-				b.Fatal(list(actions))
+				b.Fatal(describeActions(actions))
 			}
-			c.have("a", 0)
-			c.desk.Done(actions[0].ID)
+			c.setAvailable("a", 0)
+			c.scheduler.Done(actions[0].ID)
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/entries, "ns/entry")

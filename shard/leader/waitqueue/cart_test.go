@@ -20,21 +20,21 @@ func (s *countingState) Level(sku allocator.SKU) allocator.BucketReport {
 
 func TestWorkIsLinearInTheLinesOfACart(t *testing.T) {
 	const lines = 2000
-	c := newCounter(t)
+	c := newSchedulerTest(t)
 	state := &countingState{Local: c}
-	c.desk = NewDesk(0, 3, state)
+	c.scheduler = NewDesk(0, 3, state)
 	needs := make([]Need, lines)
 	for i := range needs {
 		needs[i] = Need{SKU: allocator.SKU(fmt.Sprint("sku-", i)), Quantity: 1}
 	}
-	id := c.arrive(Arrival{Needs: needs, Blind: true, WaitUntil: c.now.Add(MaxPictureAge)})
-	c.desk.Step(c.now)
+	id := c.enqueue(Arrival{Needs: needs, Blind: true, WaitUntil: c.now.Add(MaxPictureAge)})
+	c.scheduler.Step(c.now)
 
 	eachLine := func(phase string, event func(allocator.SKU)) (proposals int) {
 		state.reads = 0
 		for _, need := range needs {
 			event(need.SKU)
-			actions, _ := c.desk.Step(c.now)
+			actions, _ := c.scheduler.Step(c.now)
 			for _, action := range actions {
 				if action.Kind == Propose {
 					proposals++
@@ -46,12 +46,12 @@ func TestWorkIsLinearInTheLinesOfACart(t *testing.T) {
 		}
 		return proposals
 	}
-	if got := eachLine("buckets open", func(sku allocator.SKU) { c.have(sku, 0) }); got != 1 {
+	if got := eachLine("buckets open", func(sku allocator.SKU) { c.setAvailable(sku, 0) }); got != 1 {
 		t.Fatalf("expected one proposal when all buckets are open, got %d", got)
 	}
-	c.desk.Short(id, nil, false)
-	eachLine("lines sell out", func(sku allocator.SKU) { c.picture(sku, 0, 0, 0) })
-	if got := eachLine("stock returns", func(sku allocator.SKU) { c.have(sku, 1) }); got != 1 {
+	c.scheduler.Short(id, nil, false)
+	eachLine("lines sell out", func(sku allocator.SKU) { c.deliverView(sku, 0, 0, 0) })
+	if got := eachLine("stock returns", func(sku allocator.SKU) { c.setAvailable(sku, 1) }); got != 1 {
 		t.Errorf("expected one proposal when all stock has returned, got %d", got)
 	}
 }

@@ -29,16 +29,16 @@ func addClaim(claims []Claim, c Claim) []Claim {
 	return append(claims, c)
 }
 
-// sumOf adds claims up.
-func sumOf(claims []Claim) (units allocator.Quantity) {
+// totalUnits adds claims up.
+func totalUnits(claims []Claim) (units allocator.Quantity) {
 	for _, c := range claims {
 		units += c.Units
 	}
 	return units
 }
 
-// cutClaims splits claims after a number of units.
-func cutClaims(claims []Claim, units allocator.Quantity) (first, rest []Claim) {
+// splitClaims splits claims after a number of units.
+func splitClaims(claims []Claim, units allocator.Quantity) (first, rest []Claim) {
 	for i, c := range claims {
 		if c.Units > units {
 			first = addClaim(first, Claim{c.Parked, units})
@@ -53,31 +53,31 @@ func cutClaims(claims []Claim, units allocator.Quantity) (first, rest []Claim) {
 // Yield tells how many of the available units of a SKU another shard gets for its claims, and how many
 // are left when this shard's own claims are served too. Units go to the oldest claims first, its own and
 // the other's in one order.
-func (d *Desk) Yield(sku allocator.SKU, available allocator.Quantity, asker allocator.ShardID, claims []Claim) (units, free allocator.Quantity) {
-	own := d.claims(sku)
-	free = max(0, available-sumOf(own))
+func (s *Desk) Yield(sku allocator.SKU, available allocator.Quantity, requester allocator.ShardID, claims []Claim) (units, free allocator.Quantity) {
+	own := s.localClaims(sku)
+	free = max(0, available-totalUnits(own))
 	for _, c := range claims {
-		for len(own) > 0 && cmp.Or(cmp.Compare(own[0].Parked, c.Parked), cmp.Compare(d.home, asker)) < 0 {
+		for len(own) > 0 && cmp.Or(cmp.Compare(own[0].Parked, c.Parked), cmp.Compare(s.home, requester)) < 0 {
 			available -= own[0].Units
 			own = own[1:]
 		}
-		given := max(0, min(c.Units, available))
-		units += given
-		available -= given
+		granted := max(0, min(c.Units, available))
+		units += granted
+		available -= granted
 	}
 	return units, free
 }
 
-// claims is what this shard's own entries need of a SKU, those in the log included.
-func (d *Desk) claims(sku allocator.SKU) (all []Claim) {
-	q := d.lines[sku]
+// localClaims is what this shard's own entries need of a SKU, those in the log included.
+func (s *Desk) localClaims(sku allocator.SKU) (claims []Claim) {
+	q := s.queues[sku]
 	if q == nil {
 		return nil
 	}
 	for _, e := range q.entries {
-		if !e.gone && (e.proposed || e.satisfiable()) {
-			all = append(all, Claim{e.Parked, e.place(q).need})
+		if !e.removed && (e.proposed || e.isSatisfiable()) {
+			claims = append(claims, Claim{e.Parked, e.positionIn(q).need})
 		}
 	}
-	return all
+	return claims
 }

@@ -23,14 +23,14 @@ type Distribution struct {
 //
 // reports has the levels of the shards that responded. It may be stale or incomplete, which only makes the shares less
 // even. The plan opens at most maxNewBuckets buckets.
-func (d *Desk) Distribute(sku allocator.SKU, reports allocator.Cut, now allocator.Millis, maxNewBuckets int) Distribution {
-	anchor := d.local.Level(sku)
-	if !anchor.Known || !anchor.Anchor || !distributable(&anchor.Policy, now) {
+func (s *Desk) Distribute(sku allocator.SKU, reports allocator.Cut, now allocator.Millis, maxNewBuckets int) Distribution {
+	anchor := s.local.Level(sku)
+	if !anchor.Known || !anchor.Anchor || !isDistributable(&anchor.Policy, now) {
 		return Distribution{}
 	}
-	unclaimed := max(0, anchor.Available-sumOf(d.claims(sku)))
+	unclaimed := max(0, anchor.Available-totalUnits(s.localClaims(sku)))
 	others := slices.DeleteFunc(slices.Clone(reports), func(r allocator.BucketReport) bool {
-		return r.Shard == d.home || int(r.Shard) >= anchor.Shards
+		return r.Shard == s.home || int(r.Shard) >= anchor.Shards
 	})
 	levels := make([]allocator.Quantity, len(others))
 	total := unclaimed
@@ -67,8 +67,8 @@ func (d *Desk) Distribute(sku allocator.SKU, reports allocator.Cut, now allocato
 	return plan
 }
 
-// distributable reports whether other shards can sell units of a SKU, now or when its sale starts.
-func distributable(policy *allocator.Policy, now allocator.Millis) bool {
+// isDistributable reports whether other shards can sell units of a SKU, now or when its sale starts.
+func isDistributable(policy *allocator.Policy, now allocator.Millis) bool {
 	return !policy.Paused && !policy.Ended(now) && !policy.Deleted && !policy.Composed && !policy.KeepsStockAtAnchor()
 }
 

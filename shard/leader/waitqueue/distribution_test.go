@@ -58,7 +58,7 @@ func TestDistribute(t *testing.T) {
 			budget = 0
 		}
 		var sent [4]allocator.Quantity
-		for _, out := range NewDesk(0, 4, levelsOf{"a": anchor}).Distribute("a", reports, now, budget).Transfers {
+		for _, out := range NewDesk(0, 4, fixedLocalState{"a": anchor}).Distribute("a", reports, now, budget).Transfers {
 			sent[out.To] += out.Quantity
 		}
 		if got := fmt.Sprint(sent); got != tt.want {

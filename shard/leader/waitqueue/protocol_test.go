@@ -27,26 +27,26 @@ const (
 	shrinkSeeds = 40
 )
 
-// anything is a plan with every fault at once.
-func anything(r *rand.Rand) plan {
-	p := returning(r)
+// planWithAllFaults is a plan with every fault at once.
+func planWithAllFaults(r *rand.Rand) plan {
+	p := planWithCancellations(r)
 	p.orders = 1 + r.IntN(40)
 	p.cancel, p.confirm, p.resend, p.drop = r.Float64()/2, r.Float64(), r.Float64()/2, r.Float64()
 	p.restarts = r.IntN(6)
-	p.insist, p.overtake, p.rival = r.Float64()/2, r.Float64()/4, r.Float64()/4
+	p.retry, p.overtake, p.keyReuse = r.Float64()/2, r.Float64()/4, r.Float64()/4
 	if r.IntN(4) == 0 { // enough that pulls bring more than is lacking
-		p.stock, p.quantity, p.demand = between(0, 150), 60, 2000
+		p.stock, p.quantity, p.demand = quantityBetween(0, 150), 60, 2000
 	}
 	if r.IntN(3) > 0 {
 		p.ttl = time.Duration(20+r.IntN(300)) * time.Millisecond
 	}
 	p.restock, p.adjust, p.pause = r.IntN(4), r.IntN(4), max(0, r.IntN(4)-1)
-	p.extend, p.part, p.giveBack = r.Float64()/2, r.Float64(), r.Float64()
+	p.extend, p.partialConfirm, p.returns = r.Float64()/2, r.Float64(), r.Float64()
 	if r.IntN(3) == 0 {
-		p.limit, p.buyers = p.quantity+between(0, 3)(r), 1+r.IntN(4)
+		p.buyerLimit, p.buyers = p.quantity+quantityBetween(0, 3)(r), 1+r.IntN(4)
 	}
 	p.split = r.IntN(3) == 0
-	p.narrow = r.IntN(2) == 0
+	p.narrowWindows = r.IntN(2) == 0
 	p.distribute = r.IntN(4) > 0
 	return p
 }
@@ -63,7 +63,7 @@ func TestProtocol(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", protocolSeedEnv, err)
 		}
-		if _, err := protocolRun(t, seed, anything(planRand(seed))); err != nil {
+		if _, err := runProtocol(t, seed, planWithAllFaults(planRand(seed))); err != nil {
 			t.Fatal(err)
 		}
 		return
@@ -78,77 +78,77 @@ func TestProtocol(t *testing.T) {
 			t.Fatalf("%s: %v", protocolSeedsEnv, err)
 		}
 	}
-	var all totals
+	var all eventCounts
 	first := rand.Uint64()
 	for seed := first; seed != first+seeds; seed++ {
-		p := anything(planRand(seed))
-		n, err := protocolRun(t, seed, p)
+		p := planWithAllFaults(planRand(seed))
+		n, err := runProtocol(t, seed, p)
 		all.add(n)
 		if err != nil {
-			small, at, why := shrink(t, p, seed, err)
+			small, at, smallErr := shrink(t, p, seed, err)
 			t.Fatalf("again: %s=%d go test -count=1 -run '^TestProtocol$' ./shard/leader/waitqueue\n"+
-				"the smallest like it, seed %d of %+v: %v", protocolSeedEnv, seed, at, small, why)
+				"the smallest like it, seed %d of %+v: %v", protocolSeedEnv, seed, at, small, smallErr)
 		}
 	}
 	t.Logf("%d seeds from %d: %+v", seeds, first, all)
-	if seeds >= protocolSeeds && all.lacks() {
+	if seeds >= protocolSeeds && all.hasZeroCount() {
 		t.Error("something never happens")
 	}
 }
 
-// totals counts what happened in runs.
-type totals struct {
+// eventCounts counts what happened in runs.
+type eventCounts struct {
 	steps, reservations, confirms, expiries int
-	early                                   int // refusals before the log
-	ample                                   int // pulls that brought more than was lacking
-	restarts, drops, repeats, insists       int
-	unknown                                 int // confirmations and cancellations without an answer
+	earlyRejections                         int // refusals before the log
+	extraGrants                             int // pulls that brought more than was lacking
+	restarts, drops, duplicates, retries    int
+	lostResponses                           int // confirmations and cancellations without an answer
 	overtaken                               int // attempts that came after the refusal of a later one
 	restocks                                int
-	ups, downs                              int // corrections of the count
-	extensions, parts, returns              int
+	increases, decreases                    int // corrections of the count
+	extensions, partialConfirms, returns    int
 	pauses                                  int // that all shards went by
 	paused, limited, reused                 int // refusals for these reasons
-	fetched, lacking                        int // tasks that got the units they lacked, or were refused them
+	tasksServed, tasksRejected              int // tasks that got the units they lacked, or were refused them
 	splits, moved                           int // and orders that another shard decides since then
 	topUps                                  int // transfers that an anchor made without a pull
 	lateReads                               int // reads that were completed after a partial result
 	backlogs                                int // steps after which pulls waited for their window
 }
 
-func (t *totals) all() []*int {
+func (t *eventCounts) counters() []*int {
 	return []*int{
-		&t.steps, &t.reservations, &t.confirms, &t.expiries, &t.early, &t.ample,
-		&t.restarts, &t.drops, &t.repeats, &t.insists, &t.unknown, &t.overtaken,
-		&t.restocks, &t.ups, &t.downs, &t.extensions, &t.parts, &t.returns,
-		&t.pauses, &t.paused, &t.limited, &t.reused, &t.fetched, &t.lacking,
+		&t.steps, &t.reservations, &t.confirms, &t.expiries, &t.earlyRejections, &t.extraGrants,
+		&t.restarts, &t.drops, &t.duplicates, &t.retries, &t.lostResponses, &t.overtaken,
+		&t.restocks, &t.increases, &t.decreases, &t.extensions, &t.partialConfirms, &t.returns,
+		&t.pauses, &t.paused, &t.limited, &t.reused, &t.tasksServed, &t.tasksRejected,
 		&t.splits, &t.moved, &t.lateReads, &t.backlogs, &t.topUps,
 	}
 }
 
-func (t *totals) add(n totals) {
-	for i, sum := range t.all() {
-		*sum += *n.all()[i]
+func (t *eventCounts) add(n eventCounts) {
+	for i, sum := range t.counters() {
+		*sum += *n.counters()[i]
 	}
 }
 
-// lacks reports whether anything never happened.
-func (t *totals) lacks() bool {
-	return slices.ContainsFunc(t.all(), func(n *int) bool { return *n == 0 })
+// hasZeroCount reports whether anything never happened.
+func (t *eventCounts) hasZeroCount() bool {
+	return slices.ContainsFunc(t.counters(), func(n *int) bool { return *n == 0 })
 }
 
 // TestProtocolIsDeterministic runs some seeds twice: it is the same script.
 func TestProtocolIsDeterministic(t *testing.T) {
 	for range 5 {
 		seed := rand.Uint64()
-		script := func() string {
-			w := newWorld(t, seed, anything(planRand(seed)))
+		trace := func() string {
+			w := newSimulation(t, seed, planWithAllFaults(planRand(seed)))
 			if err := w.run(); err != nil {
 				return err.Error()
 			}
-			return w.failed("the script").Error()
+			return w.failure("the script").Error()
 		}
-		first, second := script(), script()
+		first, second := trace(), trace()
 		if first != second {
 			t.Errorf("seed %d is another run the second time", seed)
 		}
@@ -156,8 +156,8 @@ func TestProtocolIsDeterministic(t *testing.T) {
 }
 
 // A state machine that stops, or a panic, fails with the script of the run.
-func TestPanicHasAScript(t *testing.T) {
-	w := newWorld(t, 1, anything(planRand(1)))
+func TestPanicReportsTrace(t *testing.T) {
+	w := newSimulation(t, 1, planWithAllFaults(planRand(1)))
 	w.after(time.Millisecond, func() string { return "a planted panic" }, func() { panic("planted") })
 	err := w.run()
 	if err == nil || !strings.Contains(err.Error(), "planted") || !strings.Contains(err.Error(), " ms  a planted panic") {
@@ -167,30 +167,30 @@ func TestPanicHasAScript(t *testing.T) {
 
 func planRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 3)) }
 
-// protocolRun runs one plan to its end.
-func protocolRun(t testing.TB, seed uint64, p plan) (n totals, err error) {
-	w := newWorld(t, seed, p)
+// runProtocol runs one plan to its end.
+func runProtocol(t testing.TB, seed uint64, p plan) (n eventCounts, err error) {
+	w := newSimulation(t, seed, p)
 	err = w.run()
 	if err == nil { // late confirmations, ends of holds, repetitions
-		err = w.outlive(p.ttl*3/2 + resendWithin)
+		err = w.runFor(p.ttl*3/2 + maxDuplicateDelay)
 	}
 	if err == nil {
-		err = settled(w)
+		err = checkAllDecided(w)
 	}
 	if err == nil {
-		err = kept(w)
+		err = checkReservations(w)
 	}
-	w.happened.steps = w.steps
-	return w.happened, err
+	w.counts.steps = w.steps
+	return w.counts, err
 }
 
 // shrink makes a plan that fails smaller for as long as one of a few seeds fails:
 // fewer orders and parts, then one fault after the other left out.
-func shrink(t testing.TB, p plan, first uint64, why error) (small plan, seed uint64, smallest error) {
-	small, seed, smallest = p, first, why
+func shrink(t testing.TB, p plan, first uint64, firstErr error) (small plan, seed uint64, smallest error) {
+	small, seed, smallest = p, first, firstErr
 	for again := true; again; {
 		again = false
-		for _, change := range smaller {
+		for _, change := range shrinkSteps {
 			candidate := small
 			if !change(&candidate) {
 				continue
@@ -205,47 +205,47 @@ func shrink(t testing.TB, p plan, first uint64, why error) (small plan, seed uin
 
 func firstFailure(t testing.TB, p plan) (uint64, error) {
 	for seed := range uint64(shrinkSeeds) {
-		if _, err := protocolRun(t, seed, p); err != nil {
+		if _, err := runProtocol(t, seed, p); err != nil {
 			return seed, err
 		}
 	}
 	return 0, nil
 }
 
-// smaller are the ways to make a plan smaller; false: it is that small.
-var smaller = []func(*plan) bool{
-	func(p *plan) bool { return less(&p.orders, 1) },
-	func(p *plan) bool { return less(&p.shards, 1) },
-	func(p *plan) bool { return less(&p.skus, max(1, p.lines)) },
-	func(p *plan) bool { return less(&p.lines, 1) },
-	func(p *plan) bool { return less(&p.elect, 0) },
-	func(p *plan) bool { return less(&p.restarts, 0) },
-	func(p *plan) bool { return less(&p.loss, 0) },
-	func(p *plan) bool { return less(&p.repeat, 0) },
-	func(p *plan) bool { return less(&p.drop, 0) },
-	func(p *plan) bool { return less(&p.resend, 0) },
-	func(p *plan) bool { return less(&p.insist, 0) },
-	func(p *plan) bool { return less(&p.overtake, 0) },
-	func(p *plan) bool { return less(&p.rival, 0) },
-	func(p *plan) bool { return less(&p.cancel, 0) },
-	func(p *plan) bool { return less(&p.confirm, 0) },
-	func(p *plan) bool { return less(&p.wait, 0) },
-	func(p *plan) bool { return less(&p.ttl, 0) },
-	func(p *plan) bool { return less(&p.demand, 0) },
-	func(p *plan) bool { return less(&p.restock, 0) },
-	func(p *plan) bool { return less(&p.adjust, 0) },
-	func(p *plan) bool { return less(&p.pause, 0) },
-	func(p *plan) bool { return less(&p.extend, 0) },
-	func(p *plan) bool { return less(&p.part, 0) },
-	func(p *plan) bool { return less(&p.giveBack, 0) },
-	func(p *plan) bool { return less(&p.limit, 0) },
+// shrinkSteps are the ways to make a plan smaller; false: it is that small.
+var shrinkSteps = []func(*plan) bool{
+	func(p *plan) bool { return shrinkValue(&p.orders, 1) },
+	func(p *plan) bool { return shrinkValue(&p.shards, 1) },
+	func(p *plan) bool { return shrinkValue(&p.skus, max(1, p.lines)) },
+	func(p *plan) bool { return shrinkValue(&p.lines, 1) },
+	func(p *plan) bool { return shrinkValue(&p.elections, 0) },
+	func(p *plan) bool { return shrinkValue(&p.restarts, 0) },
+	func(p *plan) bool { return shrinkValue(&p.loss, 0) },
+	func(p *plan) bool { return shrinkValue(&p.duplicateDelivery, 0) },
+	func(p *plan) bool { return shrinkValue(&p.drop, 0) },
+	func(p *plan) bool { return shrinkValue(&p.resend, 0) },
+	func(p *plan) bool { return shrinkValue(&p.retry, 0) },
+	func(p *plan) bool { return shrinkValue(&p.overtake, 0) },
+	func(p *plan) bool { return shrinkValue(&p.keyReuse, 0) },
+	func(p *plan) bool { return shrinkValue(&p.cancel, 0) },
+	func(p *plan) bool { return shrinkValue(&p.confirm, 0) },
+	func(p *plan) bool { return shrinkValue(&p.maxWait, 0) },
+	func(p *plan) bool { return shrinkValue(&p.ttl, 0) },
+	func(p *plan) bool { return shrinkValue(&p.demand, 0) },
+	func(p *plan) bool { return shrinkValue(&p.restock, 0) },
+	func(p *plan) bool { return shrinkValue(&p.adjust, 0) },
+	func(p *plan) bool { return shrinkValue(&p.pause, 0) },
+	func(p *plan) bool { return shrinkValue(&p.extend, 0) },
+	func(p *plan) bool { return shrinkValue(&p.partialConfirm, 0) },
+	func(p *plan) bool { return shrinkValue(&p.returns, 0) },
+	func(p *plan) bool { return shrinkValue(&p.buyerLimit, 0) },
 	func(p *plan) bool { was := p.split; p.split = false; return was },
 	func(p *plan) bool { was := p.distribute; p.distribute = false; return was },
 }
 
-// less takes a whole number half of the way to its least value, anything else all
+// shrinkValue takes a whole number half of the way to its least value, anything else all
 // of it.
-func less[T int | float64 | time.Duration | allocator.Quantity](v *T, least T) bool {
+func shrinkValue[T int | float64 | time.Duration | allocator.Quantity](v *T, least T) bool {
 	if *v <= least {
 		return false
 	}

@@ -22,8 +22,8 @@ const (
 	// latencySmoothing is roughly the number of responses over which the latency is averaged.
 	latencySmoothing = 16
 
-	// responsiveFor is how long after its last response a shard counts as slow rather than down if a pull fails.
-	responsiveFor = 500 * time.Millisecond
+	// responsivePeriod is how long after its last response a shard counts as slow rather than down if a pull fails.
+	responsivePeriod = 500 * time.Millisecond
 
 	// maxPullWait is the longest expected wait for a place in a window with which a request is admitted.
 	maxPullWait = 200 * time.Millisecond
@@ -35,17 +35,17 @@ const (
 // pullWindow limits the pulls in flight to one other shard, and estimates how long a further pull would wait.
 // It starts from scratch whenever it has been idle.
 type pullWindow struct {
-	inFlight map[allocator.SKU]time.Time // when each pull was sent
-	backlog  []queuedPull                // oldest first
-	sent     []sentPull                  // oldest first; includes finished pulls, except at the front
-	upcoming int                         // new queues for SKUs of this anchor that have not been served yet
+	inFlight  map[allocator.SKU]time.Time // when each pull was sent
+	backlog   []queuedPull                // oldest first
+	sent      []sentPull                  // oldest first; includes finished pulls, except at the front
+	newQueues int                         // new queues for SKUs of this anchor that have not been served yet
 
-	size         float64       // the limit of inFlight
-	fastest      time.Duration // the lowest latency of a pull that granted units
-	latency      time.Duration // a moving average; zero before the first response
-	lastResponse time.Time
-	failed       bool // The pull that finishes next got no response.
-	saturated    bool // A larger window would only add delay, so size/latency is the highest throughput.
+	size          float64       // the limit of inFlight
+	lowestLatency time.Duration // the lowest latency of a pull that granted units
+	latency       time.Duration // a moving average; zero before the first response
+	lastResponse  time.Time
+	nextFailed    bool // The pull that finishes next got no response.
+	saturated     bool // A larger window would only add delay, so size/latency is the highest throughput.
 }
 
 // queuedPull is a pull that waits for a place in its window.
@@ -67,7 +67,9 @@ func (w *pullWindow) start(sku allocator.SKU, now time.Time) {
 
 func (w *pullWindow) hasRoom() bool { return len(w.inFlight) < int(w.size) }
 
-func (w *pullWindow) responsive(now time.Time) bool { return now.Sub(w.lastResponse) < responsiveFor }
+func (w *pullWindow) isResponsive(now time.Time) bool {
+	return now.Sub(w.lastResponse) < responsivePeriod
+}
 
 // capacity returns how many queued pulls can be sent within a time if the window keeps its size. The age of the oldest
 // pull in flight reveals a burst before the average latency does.
@@ -94,19 +96,19 @@ func (w *pullWindow) finish(now time.Time, sku allocator.SKU, granted allocator.
 		w.latency = latency
 	}
 	w.latency += (latency - w.latency) / latencySmoothing
-	if !w.failed {
+	if !w.nextFailed {
 		w.lastResponse = now
 	}
 	if granted > 0 { // An empty grant needs no commit, so it is faster than any real pull.
-		w.fastest = min(w.fastest, latency)
+		w.lowestLatency = min(w.lowestLatency, latency)
 	}
-	w.failed = false
-	switch delay := latency - w.fastest; {
+	w.nextFailed = false
+	switch delay := latency - w.lowestLatency; {
 	case delay > targetPullDelay:
 		w.size = max(w.size-0.5, minPullWindow) // halves the window in one round trip
-		w.saturated = w.responsive(now)
+		w.saturated = w.isResponsive(now)
 	case delay > targetPullDelay/2 || w.size >= maxPullWindow:
-		w.saturated = w.responsive(now)
+		w.saturated = w.isResponsive(now)
 	case len(w.backlog) > 0:
 		w.size++ // doubles the window in one round trip
 	default:
@@ -114,43 +116,43 @@ func (w *pullWindow) finish(now time.Time, sku allocator.SKU, granted allocator.
 	}
 }
 
-// window returns the window of pulls to a shard.
-func (d *Desk) window(giver allocator.ShardID) *pullWindow {
-	for len(d.windows) <= int(giver) {
-		d.windows = append(d.windows, &pullWindow{inFlight: make(map[allocator.SKU]time.Time), size: d.initialWindow})
+// windowFor returns the window of pulls to a shard.
+func (s *Desk) windowFor(donor allocator.ShardID) *pullWindow {
+	for len(s.windows) <= int(donor) {
+		s.windows = append(s.windows, &pullWindow{inFlight: make(map[allocator.SKU]time.Time), size: s.initialWindow})
 	}
-	return d.windows[giver]
+	return s.windows[donor]
 }
 
 // sendPull emits a Pull action, or queues the pull if its window is full.
-func (d *Desk) sendPull(q *queue, pull Action, now time.Time) {
-	w := d.window(pull.Giver)
+func (s *Desk) sendPull(q *queue, pull Action, now time.Time) {
+	w := s.windowFor(pull.Giver)
 	if len(w.inFlight) == 0 && len(w.backlog) == 0 {
-		*w = pullWindow{inFlight: w.inFlight, size: d.initialWindow, fastest: maxBaseLatency}
+		*w = pullWindow{inFlight: w.inFlight, size: s.initialWindow, lowestLatency: maxBaseLatency}
 	}
 	if len(w.backlog) > 0 || !w.hasRoom() {
 		w.backlog = append(w.backlog, queuedPull{queue: q, action: pull})
 		return
 	}
 	w.start(pull.SKU, now)
-	d.act(pull)
+	s.emit(pull)
 }
 
 // advanceBacklogs sends the queued pulls for which there is room, and sheds those that would wait too long.
-func (d *Desk) advanceBacklogs(now time.Time) {
-	for _, w := range d.windows {
-		w.upcoming = 0
+func (s *Desk) advanceBacklogs(now time.Time) {
+	for _, w := range s.windows {
+		w.newQueues = 0
 		for len(w.backlog) > 0 && w.hasRoom() {
 			pull := w.backlog[0]
 			w.backlog[0] = queuedPull{}
 			w.backlog = w.backlog[1:]
-			if !d.cancelIfUnneeded(pull) {
+			if !s.cancelIfUnneeded(pull) {
 				w.start(pull.action.SKU, now)
-				d.act(pull.action)
+				s.emit(pull.action)
 			}
 		}
 		if w.saturated {
-			d.shedExcess(w, now)
+			s.shedExcess(w, now)
 		}
 	}
 }
@@ -158,7 +160,7 @@ func (d *Desk) advanceBacklogs(now time.Time) {
 // shedExcess rejects the requests whose pulls would wait longer than shedPullWait. It spares essential requests and
 // requests that wait for stock to return. It also spares requests whose turn has come, so that a cart of any size can
 // be served.
-func (d *Desk) shedExcess(w *pullWindow, now time.Time) {
+func (s *Desk) shedExcess(w *pullWindow, now time.Time) {
 	keep := max(w.capacity(shedPullWait, now), 1)
 	if len(w.backlog) <= keep {
 		return
@@ -174,54 +176,54 @@ func (d *Desk) shedExcess(w *pullWindow, now time.Time) {
 	}
 	for _, pull := range w.backlog[keep:] {
 		for _, e := range pull.queue.entries {
-			if e.id > newestSpared && e.waiting() && !e.Essential && !e.patient(now) && !e.place(pull.queue).here {
-				d.act(Action{Kind: Shed, ID: e.id, Request: e.Request})
-				d.drop(e)
+			if e.id > newestSpared && e.isWaiting() && !e.Essential && !e.isLongWaiting(now) && !e.positionIn(pull.queue).coveredLocally {
+				s.emit(Action{Kind: Shed, ID: e.id, Request: e.Request})
+				s.removeEntry(e)
 			}
 		}
 	}
-	w.backlog = slices.DeleteFunc(w.backlog, d.cancelIfUnneeded)
+	w.backlog = slices.DeleteFunc(w.backlog, s.cancelIfUnneeded)
 }
 
 // cancelIfUnneeded cancels a queued pull if no request waits for it any longer, and reports whether it did.
-func (d *Desk) cancelIfUnneeded(pull queuedPull) bool {
+func (s *Desk) cancelIfUnneeded(pull queuedPull) bool {
 	if pull.queue.firstWaiting() != nil {
 		return false
 	}
-	d.cancel(pull)
+	s.cancelPull(pull)
 	return true
 }
 
 // cancelBacklog cancels the queued pulls to a shard that does not respond, so that their queues try other shards.
-func (d *Desk) cancelBacklog(giver allocator.ShardID) {
-	w := d.window(giver)
+func (s *Desk) cancelBacklog(donor allocator.ShardID) {
+	w := s.windowFor(donor)
 	for _, pull := range w.backlog {
-		d.cancel(pull)
+		s.cancelPull(pull)
 	}
 	w.backlog = nil
 	w.saturated = false
 }
 
-func (d *Desk) cancel(pull queuedPull) {
-	delete(pull.queue.pulls.asked, pull.action.Giver)
-	d.touch(pull.queue)
+func (s *Desk) cancelPull(pull queuedPull) {
+	delete(pull.queue.pulls.requested, pull.action.Giver)
+	s.markDirty(pull.queue)
 }
 
-// congested reports whether a request needs a new pull that is expected to wait longer than maxPullWait, or longer
+// isCongested reports whether a request needs a new pull that is expected to wait longer than maxPullWait, or longer
 // than half of the time until the request's deadline. Only the pulls of earlier requests count.
-func (d *Desk) congested(a *Arrival) bool {
+func (s *Desk) isCongested(a *Arrival) bool {
 	limit := min(maxPullWait, a.Deadline.Sub(a.At)/2)
 	for _, need := range a.Needs {
-		anchor := allocator.Anchor(need.SKU, d.shards)
-		if d.unresponsive(anchor, a.At) { // Other shards may have the units. Stranded limits these requests.
+		anchor := allocator.Anchor(need.SKU, s.anchorShards)
+		if s.isUnresponsive(anchor, a.At) { // Other shards may have the units. Stranded limits these requests.
 			continue
 		}
-		w := d.window(anchor)
-		queued := len(w.inFlight) + len(w.backlog) + w.upcoming - int(w.size)
-		if len(w.inFlight) == 0 || queued <= w.capacity(limit, a.At) || d.Lined(need.SKU) {
+		w := s.windowFor(anchor)
+		queued := len(w.inFlight) + len(w.backlog) + w.newQueues - int(w.size)
+		if len(w.inFlight) == 0 || queued <= w.capacity(limit, a.At) || s.Lined(need.SKU) {
 			continue
 		}
-		if d.local.Level(need.SKU).Available < need.Quantity {
+		if s.local.Level(need.SKU).Available < need.Quantity {
 			return true
 		}
 	}
@@ -231,11 +233,11 @@ func (d *Desk) congested(a *Arrival) bool {
 // firstWaiting returns the oldest entry that still waits for stock, or nil if there is none.
 func (q *queue) firstWaiting() *entry {
 	for _, e := range q.entries {
-		if e.waiting() {
+		if e.isWaiting() {
 			return e
 		}
 	}
 	return nil
 }
 
-func (e *entry) waiting() bool { return !e.gone && !e.proposed }
+func (e *entry) isWaiting() bool { return !e.removed && !e.proposed }

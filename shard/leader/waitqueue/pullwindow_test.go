@@ -10,7 +10,7 @@ import (
 
 // loadTest runs a desk against shard 1, which handles one pull after another and has every SKU in stock.
 type loadTest struct {
-	*counter
+	*schedulerTest
 	latency     time.Duration // of a pull to an idle shard
 	serviceTime time.Duration // per pull
 	busyUntil   time.Time
@@ -33,12 +33,12 @@ func (l *loadTest) request(lines int) {
 	for len(needs) < lines {
 		l.lastSKU++
 		if sku := allocator.SKU(fmt.Sprint("sku-", l.lastSKU)); allocator.Anchor(sku, 3) == 1 {
-			l.have(sku, 0)
+			l.setAvailable(sku, 0)
 			needs = append(needs, Need{SKU: sku, Quantity: 1})
 		}
 	}
 	arrival := Arrival{Request: l.now, Needs: needs, At: l.now, Deadline: l.now.Add(2 * time.Second), Essential: l.essential}
-	if _, ok := l.desk.Park(arrival); !ok {
+	if _, ok := l.scheduler.Park(arrival); !ok {
 		l.overloaded++
 	}
 }
@@ -53,10 +53,10 @@ func (l *loadTest) tick() {
 		if l.now.Sub(pull.sent) > pullTimeout {
 			l.timeouts++
 		}
-		l.desk.Granted(l.now, pull.sku, 1, 1)
+		l.scheduler.Granted(l.now, pull.sku, 1, 1)
 		l.receive(pull.sku, 1, 1)
 	}
-	actions, _ := l.desk.Step(l.now)
+	actions, _ := l.scheduler.Step(l.now)
 	for _, action := range actions {
 		switch action.Kind {
 		case Pull:
@@ -67,20 +67,20 @@ func (l *loadTest) tick() {
 			l.pending = append(l.pending, pendingPull{sku: action.SKU, sent: l.now, due: l.busyUntil.Add(l.latency)})
 		case Propose:
 			l.served++
-			l.desk.Done(action.ID)
+			l.scheduler.Done(action.ID)
 		case Shed:
 			l.overloaded++
 			l.slowestRejection = max(l.slowestRejection, l.now.Sub(action.Request.(time.Time)))
 		case Late:
 			l.late++
 		default:
-			l.t.Fatalf("expected only pulls and outcomes, got %s", describe(action))
+			l.t.Fatalf("expected only pulls and outcomes, got %s", describeAction(action))
 		}
 	}
 }
 
 func (l *loadTest) drain() {
-	for l.desk.Len() > 0 {
+	for l.scheduler.Len() > 0 {
 		l.tick()
 	}
 }
@@ -89,7 +89,7 @@ func TestOverloadKeepsGoodputAndRejectsTheExcessQuickly(t *testing.T) {
 	const lines, duration = 20, 3 * time.Second
 	for _, serviceTime := range []time.Duration{250 * time.Microsecond, 4 * time.Millisecond} {
 		t.Run(fmt.Sprint(serviceTime, " per pull"), func(t *testing.T) {
-			l := &loadTest{counter: newCounter(t), latency: 5 * time.Millisecond, serviceTime: serviceTime}
+			l := &loadTest{schedulerTest: newSchedulerTest(t), latency: 5 * time.Millisecond, serviceTime: serviceTime}
 			for range 1000 {
 				l.request(lines)
 			}
@@ -120,7 +120,7 @@ func TestLoadThatFitsIsNotRejected(t *testing.T) {
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
-			l := &loadTest{counter: newCounter(t), latency: test.latency, serviceTime: test.serviceTime}
+			l := &loadTest{schedulerTest: newSchedulerTest(t), latency: test.latency, serviceTime: test.serviceTime}
 			for range test.carts {
 				l.request(test.lines)
 			}
@@ -135,62 +135,62 @@ func TestLoadThatFitsIsNotRejected(t *testing.T) {
 
 func TestQueuedPullsTurnToOtherShardsWhenTheAnchorFails(t *testing.T) {
 	const queued = 10
-	l := &loadTest{counter: newCounter(t), latency: time.Hour}
+	l := &loadTest{schedulerTest: newSchedulerTest(t), latency: time.Hour}
 	l.request(minPullWindow + queued)
 	l.tick()
 	if len(l.pending) != minPullWindow {
 		t.Fatalf("expected %d pulls in flight, got %d", minPullWindow, len(l.pending))
 	}
-	l.desk.Unanswered(l.now, 1)
-	l.desk.Granted(l.now, l.pending[0].sku, 1, 0)
-	actions, _ := l.desk.Step(l.now)
-	looks := 0
+	l.scheduler.Unanswered(l.now, 1)
+	l.scheduler.Granted(l.now, l.pending[0].sku, 1, 0)
+	actions, _ := l.scheduler.Step(l.now)
+	reads := 0
 	for _, action := range actions {
 		if action.Kind == Look {
-			looks++
+			reads++
 		}
 	}
-	if looks != queued+1 || len(actions) != looks {
-		t.Errorf("expected only %d reads of all shards, got %s", queued+1, list(actions))
+	if reads != queued+1 || len(actions) != reads {
+		t.Errorf("expected only %d reads of all shards, got %s", queued+1, describeActions(actions))
 	}
 }
 
 func TestOneFailedPullDoesNotAbandonAResponsiveAnchor(t *testing.T) {
-	l := &loadTest{counter: newCounter(t), latency: time.Hour}
+	l := &loadTest{schedulerTest: newSchedulerTest(t), latency: time.Hour}
 	l.request(2 * minPullWindow)
 	l.tick()
-	l.desk.Granted(l.now, l.pending[0].sku, 1, 1)
-	l.desk.Unanswered(l.now, 1)
-	l.desk.Granted(l.now, l.pending[1].sku, 1, 0)
-	actions, _ := l.desk.Step(l.now)
+	l.scheduler.Granted(l.now, l.pending[0].sku, 1, 1)
+	l.scheduler.Unanswered(l.now, 1)
+	l.scheduler.Granted(l.now, l.pending[1].sku, 1, 0)
+	actions, _ := l.scheduler.Step(l.now)
 	for _, action := range actions {
 		if action.Kind == Look && action.SKU != l.pending[1].sku {
-			t.Fatalf("expected only the failed SKU to be read from all shards, got %s", list(actions))
+			t.Fatalf("expected only the failed SKU to be read from all shards, got %s", describeActions(actions))
 		}
 	}
 }
 
 func TestBurstIsLimitedBeforeTheFirstResponse(t *testing.T) {
 	const lines = 20
-	l := &loadTest{counter: newCounter(t), latency: time.Hour}
+	l := &loadTest{schedulerTest: newSchedulerTest(t), latency: time.Hour}
 	l.request(lines)
 	l.tick()
 	l.now = l.now.Add(maxPullWait)
 	for range 100 {
 		l.request(lines)
 	}
-	if most := 2*minPullWindow/lines + 1; l.desk.Len() > most {
-		t.Errorf("expected at most %d carts to be admitted, got %d", most, l.desk.Len())
+	if limit := 2*minPullWindow/lines + 1; l.scheduler.Len() > limit {
+		t.Errorf("expected at most %d carts to be admitted, got %d", limit, l.scheduler.Len())
 	}
 }
 
 func TestFullWindowOfAnUnresponsiveAnchorRejectsNothing(t *testing.T) {
-	l := &loadTest{counter: newCounter(t), latency: time.Hour}
+	l := &loadTest{schedulerTest: newSchedulerTest(t), latency: time.Hour}
 	l.request(minPullWindow)
 	l.tick()
-	l.now = l.now.Add(responsiveFor)
-	l.desk.Unanswered(l.now, 1)
-	l.desk.Granted(l.now, l.pending[0].sku, 1, 0)
+	l.now = l.now.Add(responsivePeriod)
+	l.scheduler.Unanswered(l.now, 1)
+	l.scheduler.Granted(l.now, l.pending[0].sku, 1, 0)
 	for range 100 {
 		l.request(1)
 	}
@@ -200,26 +200,26 @@ func TestFullWindowOfAnUnresponsiveAnchorRejectsNothing(t *testing.T) {
 }
 
 func TestEmptyGrantDoesNotMakeSlowPullsLookDelayed(t *testing.T) {
-	l := &loadTest{counter: newCounter(t), latency: time.Hour}
+	l := &loadTest{schedulerTest: newSchedulerTest(t), latency: time.Hour}
 	l.request(2)
 	l.tick()
-	l.desk.Granted(l.now.Add(time.Millisecond), l.pending[0].sku, 1, 0)
-	l.desk.Granted(l.now.Add(maxBaseLatency), l.pending[1].sku, 1, 1)
-	if w := l.desk.window(1); w.saturated {
-		t.Errorf("expected an unsaturated window, got a saturated one with a lowest latency of %v", w.fastest)
+	l.scheduler.Granted(l.now.Add(time.Millisecond), l.pending[0].sku, 1, 0)
+	l.scheduler.Granted(l.now.Add(maxBaseLatency), l.pending[1].sku, 1, 1)
+	if w := l.scheduler.windowFor(1); w.saturated {
+		t.Errorf("expected an unsaturated window, got a saturated one with a lowest latency of %v", w.lowestLatency)
 	}
 }
 
 func TestEssentialRequestsAreNotShed(t *testing.T) {
 	const requests = 4 * minPullWindow
-	l := &loadTest{counter: newCounter(t), latency: time.Hour, essential: true}
+	l := &loadTest{schedulerTest: newSchedulerTest(t), latency: time.Hour, essential: true}
 	l.request(minPullWindow)
 	l.tick()
 	l.now = l.now.Add(shedPullWait)
 	for range requests {
 		l.request(1)
 	}
-	l.desk.Granted(l.now, l.pending[0].sku, 1, 1) // The slow response saturates the window.
+	l.scheduler.Granted(l.now, l.pending[0].sku, 1, 1) // The slow response saturates the window.
 	l.tick()
 	if l.overloaded > 0 {
 		t.Errorf("expected all %d essential requests to be kept, got %d rejections", requests, l.overloaded)

@@ -10,21 +10,21 @@ import (
 
 // queue is the line of one SKU.
 type queue struct {
-	desk    *Desk
-	sku     allocator.SKU
-	no      uint64   // in order of making
-	entries []*entry // by arrival; some may be gone
-	dirty   bool
-	mark    ledger.LevelMark // of this shard's bucket
-	marked  bool             // mark is known
+	scheduler *Desk
+	sku       allocator.SKU
+	seq       uint64   // in order of making
+	entries   []*entry // by arrival; some may be gone
+	dirty     bool
+	levelMark ledger.LevelMark // of this shard's bucket
+	hasMark   bool             // mark is known
 
-	picture picture // what all shards have
-	looks   looks   // for the next picture
-	pulls   pulls   // from other shards
+	view  stockView    // what all shards have
+	reads readSchedule // for the next picture
+	pulls pullState    // from other shards
 }
 
-func newQueue(d *Desk, sku allocator.SKU, no uint64) *queue {
-	return &queue{desk: d, sku: sku, no: no, pulls: newPulls()}
+func newQueue(s *Desk, sku allocator.SKU, seq uint64) *queue {
+	return &queue{scheduler: s, sku: sku, seq: seq, pulls: newPullState()}
 }
 
 // add puts an entry where it belongs by arrival: last, but for one whose needs
@@ -35,12 +35,12 @@ func (q *queue) add(e *entry) {
 		at--
 	}
 	q.entries = slices.Insert(q.entries, at, e)
-	q.looks.useless = min(q.looks.useless, newcomerPatience)
+	q.reads.fruitlessCount = min(q.reads.fruitlessCount, maxBackoffAfterJoin)
 }
 
-// judgeAnew has everybody in line proposed once more, because the SKU has a new policy: only the log
+// recheckPolicy has everybody in line proposed once more, because the SKU has a new policy: only the log
 // knows what that says to them.
-func (q *queue) judgeAnew() {
+func (q *queue) recheckPolicy() {
 	for _, e := range q.entries {
 		e.Blind = true
 	}
@@ -48,141 +48,141 @@ func (q *queue) judgeAnew() {
 
 // serve goes through the line: it refuses, proposes, and fetches what is lacking.
 func (q *queue) serve(now time.Time) {
-	here := q.desk.local.Level(q.sku)
-	q.refuse(&here, now)
-	q.entries = slices.DeleteFunc(q.entries, func(e *entry) bool { return e.gone })
+	local := q.scheduler.local.Level(q.sku)
+	q.rejectUnsatisfiable(&local, now)
+	q.entries = slices.DeleteFunc(q.entries, func(e *entry) bool { return e.removed })
 	if len(q.entries) == 0 {
-		q.looks.useless = 0
-		if !q.looks.open && len(q.pulls.asked) == 0 { // else the next line must know of it
-			delete(q.desk.lines, q.sku)
+		q.reads.fruitlessCount = 0
+		if !q.reads.inProgress && len(q.pulls.requested) == 0 { // else the next line must know of it
+			delete(q.scheduler.queues, q.sku)
 		}
 		return
 	}
-	due := q.allot(&here)
-	q.fetch(&here, due, now)
-	q.picture.unused = false
+	expected := q.assignUnits(&local)
+	q.pullOrRead(&local, expected, now)
+	q.view.justArrived = false
 }
 
-// refuse refuses entries that need more units than there are in all shards together, even if nobody else
+// rejectUnsatisfiable refuses entries that need more units than there are in all shards together, even if nobody else
 // were in line, unless they wait for units to come back.
-func (q *queue) refuse(here *allocator.BucketReport, now time.Time) {
-	p := &q.picture
-	if !p.final {
+func (q *queue) rejectUnsatisfiable(local *allocator.BucketReport, now time.Time) {
+	view := &q.view
+	if !view.canReject {
 		return
 	}
-	unknown := !here.Known && p.nowhere(q.sku, q.desk.shards)
-	if !unknown && !here.Known {
+	notFound := !local.Known && view.provesSKUAbsent(q.sku, q.scheduler.anchorShards)
+	if !notFound && !local.Known {
 		return // first there must be a bucket, whose policy may say something else
 	}
-	units := p.units()
+	units := view.totalUnits()
 	for _, e := range q.entries {
-		need := e.place(q).need
-		if e.gone || e.proposed || !p.judges(e, now) || !unknown && (e.Blind || need <= max(units, here.Available) || e.patient(now)) {
+		need := e.positionIn(q).need
+		if e.removed || e.proposed || !view.canRejectEntry(e, now) || !notFound && (e.Blind || need <= max(units, local.Available) || e.isLongWaiting(now)) {
 			continue // a blind one is proposed first
 		}
-		a := Action{Kind: Refuse, ID: e.id, Request: e.Request, SKU: q.sku, Quantity: need, Unknown: unknown}
-		if !unknown {
+		a := Action{Kind: Refuse, ID: e.id, Request: e.Request, SKU: q.sku, Quantity: need, Unknown: notFound}
+		if !notFound {
 			a.Units = units
 		}
-		q.desk.act(a)
-		q.desk.drop(e)
+		q.scheduler.emit(a)
+		q.scheduler.removeEntry(e)
 	}
 }
 
-// allot allots the known units to the entries from the front: first those that are here (free), then
+// assignUnits allots the known units to the entries from the front: first those that are here (free), then
 // those of all shards (left). It proposes each entry that has all its units here, and notes what the
 // others lack beyond the units that are due from earlier pulls.
-func (q *queue) allot(here *allocator.BucketReport) (due allocator.Quantity) {
-	home := q.desk.home
-	due = q.pulls.coming(home, here, &q.picture, allocator.Anchor(q.sku, q.desk.shards))
-	free, left := here.Available+q.pulls.early.coming(here), q.reach(here, due)
-	for _, asked := range q.pulls.asked {
-		due += asked
+func (q *queue) assignUnits(local *allocator.BucketReport) (expected allocator.Quantity) {
+	home := q.scheduler.home
+	expected = q.pulls.unitsInTransit(home, local, &q.view, allocator.Anchor(q.sku, q.scheduler.anchorShards))
+	localUnits, clusterUnits := local.Available+q.pulls.incoming.unappliedUnits(local), q.reachableUnits(local, expected)
+	for _, requested := range q.pulls.requested {
+		expected += requested
 	}
-	covered := due // by earlier pulls
-	q.pulls.lack = q.pulls.lack[:0]
+	covered := expected // by earlier pulls
+	q.pulls.unmetClaims = q.pulls.unmetClaims[:0]
 	for _, e := range q.entries {
-		p := e.place(q)
+		p := e.positionIn(q)
 		if e.proposed {
-			free, left = free-p.need, left-p.need
+			localUnits, clusterUnits = localUnits-p.need, clusterUnits-p.need
 			continue
 		}
-		if e.Blind && q.desk.unopened(e) == "" {
+		if e.Blind && q.scheduler.firstSKUWithoutBucket(e) == "" {
 			e.Blind = false
-			q.desk.propose(e)
+			q.scheduler.propose(e)
 			continue
 		}
-		q.judge(e, p, p.need > max(left, free))
-		e.setHere(p, e.satisfiable() && free >= p.need)
+		q.setShortInCluster(e, p, p.need > max(clusterUnits, localUnits))
+		e.setCoveredLocally(p, e.isSatisfiable() && localUnits >= p.need)
 		switch {
-		case p.here:
-			free, left = free-p.need, left-p.need
-			if e.complete() {
-				q.desk.propose(e)
+		case p.coveredLocally:
+			localUnits, clusterUnits = localUnits-p.need, clusterUnits-p.need
+			if e.isCoveredLocally() {
+				q.scheduler.propose(e)
 			}
-		case e.satisfiable():
-			want := p.need - max(free, 0)
-			free, left = 0, left-p.need
-			q.pulls.lack = addClaim(q.pulls.lack, Claim{e.Parked, want - covered})
-			covered = max(0, covered-want)
+		case e.isSatisfiable():
+			lacking := p.need - max(localUnits, 0)
+			localUnits, clusterUnits = 0, clusterUnits-p.need
+			q.pulls.unmetClaims = addClaim(q.pulls.unmetClaims, Claim{e.Parked, lacking - covered})
+			covered = max(0, covered-lacking)
 		}
 	}
-	return due
+	return expected
 }
 
-// reach is how many units are known of in all shards. While some shard can't be asked, its units don't
+// reachableUnits is how many units are known of in all shards. While some shard can't be asked, its units don't
 // count.
-func (q *queue) reach(here *allocator.BucketReport, coming allocator.Quantity) allocator.Quantity {
-	if len(q.picture.missing) == 0 {
-		return q.picture.units()
+func (q *queue) reachableUnits(local *allocator.BucketReport, inTransit allocator.Quantity) allocator.Quantity {
+	if len(q.view.missingShards) == 0 {
+		return q.view.totalUnits()
 	}
-	sum := here.Available + coming
-	for i := range q.picture.cut {
-		if r := &q.picture.cut[i]; r.Shard != q.desk.home {
+	sum := local.Available + inTransit
+	for i := range q.view.cut {
+		if r := &q.view.cut[i]; r.Shard != q.scheduler.home {
 			sum += r.Available
 		}
 	}
 	return sum
 }
 
-// judge notes whether an entry is short of units in all shards. Its other lines are served again when
+// setShortInCluster notes whether an entry is short of units in all shards. Its other lines are served again when
 // that changes: a cart must not keep units that it can't use.
-func (q *queue) judge(e *entry, p *place, short bool) {
-	if p.short == short {
+func (q *queue) setShortInCluster(e *entry, p *position, short bool) {
+	if p.shortInCluster == short {
 		return
 	}
-	wasSatisfiable := e.satisfiable()
-	p.short = short
+	wasSatisfiable := e.isSatisfiable()
+	p.shortInCluster = short
 	if short {
 		e.shortCount++
 	} else {
 		e.shortCount--
 	}
-	if e.satisfiable() == wasSatisfiable {
+	if e.isSatisfiable() == wasSatisfiable {
 		return
 	}
-	for i := range e.places {
-		if o := &e.places[i]; o != p {
-			q.desk.touch(o.queue)
+	for i := range e.positions {
+		if o := &e.positions[i]; o != p {
+			q.scheduler.markDirty(o.queue)
 		}
 	}
 }
 
-// fetch pulls what the line lacks, and has a new picture taken when nobody can be asked by this one.
-func (q *queue) fetch(here *allocator.BucketReport, due allocator.Quantity, now time.Time) {
-	if q.claim(here, due, now) {
+// pullOrRead pulls what the line lacks, and has a new picture taken when nobody can be asked by this one.
+func (q *queue) pullOrRead(local *allocator.BucketReport, expected allocator.Quantity, now time.Time) {
+	if q.pullFromAnchor(local, expected, now) {
 		return
 	}
-	lacking := len(q.pulls.lack) > 0
+	lacking := len(q.pulls.unmetClaims) > 0
 	// One round of pulls at a time: givers send more than is asked for, which may be enough for those
 	// who came meanwhile.
-	between := due == 0 || len(q.pulls.asked) == 0 && now.Sub(q.pulls.paid) > maxPause
-	if q.picture.useful(now) && between {
-		if lacking && q.pull(now) || !here.Known && q.open(now) {
+	betweenRounds := expected == 0 || len(q.pulls.requested) == 0 && now.Sub(q.pulls.lastGrantAt) > maxReadPause
+	if q.view.isUsableForPulls(now) && betweenRounds {
+		if lacking && q.pullFromDonors(now) || !local.Known && q.requestBucket(now) {
 			return
 		}
 	}
 	// Units that are due may have arrived already and been counted twice, in the picture and as granted.
 	// Who waits for them must not wait for the next idle look.
-	q.look(lacking || !here.Known || due > 0, now)
+	q.scheduleRead(lacking || !local.Known || expected > 0, now)
 }

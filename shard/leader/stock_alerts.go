@@ -1,0 +1,132 @@
+package leader
+
+import (
+	"context"
+	"time"
+
+	"stockade/allocator"
+	"stockade/allocator/ledger"
+	"stockade/raftfsm"
+	"stockade/shard/shardrpc"
+)
+
+const (
+	// alertScanInterval is the time between two scans of alertScanBuckets buckets for SKUs whose level in this shard
+	// differs from the last reported one. Up to alertBatchSize of them are then read from all shards.
+	alertScanInterval = 250 * time.Millisecond
+	alertScanBuckets  = 4096
+	alertBatchSize    = 64
+
+	// recoveryInterval is the time between two scans of recoveryScanBuckets buckets for low and sold-out SKUs that may
+	// have units again in other shards. Such SKUs accumulate, so they have their own, slower scan.
+	recoveryInterval    = 2 * time.Second
+	recoveryScanBuckets = 32_768
+
+	// alertTimeout limits a read of all shards, and a proposal. A later scan finds the changes that were not recorded.
+	alertTimeout = time.Second
+)
+
+// stockAlerter records in the log when a SKU that this shard anchors runs low, sells out, or is back in stock. The state
+// machine then emits the event.
+type stockAlerter struct {
+	*Stock
+	// These fields hold the bucket at which each scan continues.
+	nextChanged   int
+	nextRecovered int
+}
+
+// run scans the buckets until ctx ends.
+func (a *stockAlerter) run(ctx context.Context) {
+	changed := time.NewTicker(alertScanInterval)
+	defer changed.Stop()
+	recovered := time.NewTicker(recoveryInterval)
+	defer recovered.Stop()
+	for {
+		select {
+		case <-changed.C:
+			a.scanChanged(ctx)
+		case <-recovered.C:
+			a.scanRecovered(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// scanChanged checks the SKUs whose level in this shard differs from the last reported one.
+func (a *stockAlerter) scanChanged(ctx context.Context) {
+	onlyShard := a.Selling() == 1
+	limit := alertBatchSize
+	if onlyShard {
+		limit = alertScanBuckets
+	}
+	now := a.Replica.Now()
+	var found []allocator.Line
+	a.Replica.Read(func(st *ledger.State) {
+		found, a.nextChanged = st.Turned(a.nextChanged, alertScanBuckets, limit, now)
+	})
+	if !onlyShard {
+		found = a.changedInAllShards(ctx, found)
+	}
+	a.proposeLevels(found)
+}
+
+// scanRecovered checks the low and sold-out SKUs that have buckets in other shards.
+func (a *stockAlerter) scanRecovered(ctx context.Context) {
+	if a.Selling() == 1 {
+		return
+	}
+	now := a.Replica.Now()
+	var found []allocator.Line
+	a.Replica.Read(func(st *ledger.State) {
+		found, a.nextRecovered = st.MayHaveRecovered(a.nextRecovered, recoveryScanBuckets, shardrpc.MaxLook, now)
+	})
+	a.proposeLevels(a.changedInAllShards(ctx, found))
+}
+
+// changedInAllShards returns the candidates whose level over all shards differs from the last reported one, with their
+// unsold units. An event needs a linearizable read, but a cheaper read first rules out most candidates.
+func (a *stockAlerter) changedInAllShards(ctx context.Context, candidates []allocator.Line) []allocator.Line {
+	candidates = a.readChanged(ctx, candidates, false)
+	return a.readChanged(ctx, candidates, true)
+}
+
+// readChanged performs one read for changedInAllShards. It omits a SKU whose reports are incomplete or inconsistent.
+func (a *stockAlerter) readChanged(ctx context.Context, candidates []allocator.Line, strong bool) []allocator.Line {
+	if len(candidates) == 0 {
+		return nil
+	}
+	skus := make([]allocator.SKU, len(candidates))
+	for i, candidate := range candidates {
+		skus[i] = candidate.SKU
+	}
+	ctx, cancel := context.WithTimeout(ctx, alertTimeout)
+	defer cancel()
+	results := a.Cluster.ReadStock(ctx, shardrpc.StockQuery{SKUs: skus, Strong: strong})
+
+	var totals []allocator.Line
+	for i, result := range results {
+		if len(result.Missing) == 0 && result.Cut.Consistent() {
+			totals = append(totals, allocator.Line{SKU: skus[i], Quantity: result.Cut.Units() + result.Cut.Reserved()})
+		}
+	}
+	now := a.Replica.Now()
+	var changed []allocator.Line
+	a.Replica.Read(func(st *ledger.State) {
+		for _, total := range totals {
+			if st.Turns(total.SKU, total.Quantity, now) {
+				changed = append(changed, total)
+			}
+		}
+	})
+	return changed
+}
+
+// proposeLevels proposes the new levels of SKUs.
+func (a *stockAlerter) proposeLevels(levels []allocator.Line) {
+	deadline := time.Now().Add(alertTimeout)
+	for _, level := range levels {
+		report := allocator.NoteSupply{SKU: level.SKU, Left: level.Quantity}
+		a.submit(nil, report.AppendTo(nil), deadline, func(raftfsm.Completion) {})
+	}
+}

@@ -1,0 +1,128 @@
+package leader
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"stockade/allocator"
+	"stockade/raftfsm"
+)
+
+// TestSoldOutIsReportedOnce: the anchor tells it when the last unit is sold at another shard, and not while buyers hold it. One that
+// comes back is told a minute later, also when nothing else happens.
+func TestSoldOutIsReportedOnce(t *testing.T) {
+	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
+		sku, buyers := skuAnchoredAt(0, 3, "lamp"), c.shards[1]
+		c.createSKU(t, sku, 4)
+		c.shards[0].proposeAndWait(t, &allocator.KeepReceipts{For: allocator.MaxReturnsFor}, time.Minute)
+		var reported []allocator.Quantity
+		c.shards[0].intercept = func(it *raftfsm.Item) bool {
+			if cmd, err := allocator.DecodeCommand(it.Command); err == nil && cmd.Kind() == allocator.KindNoteSupply {
+				reported = append(reported, cmd.(*allocator.NoteSupply).Left)
+			}
+			return false
+		}
+		res, _ := buyers.proposeAndWait(t, newReserve(1, sku, 4), time.Minute)
+		<-time.After(30 * time.Second)
+		if len(reported) > 0 {
+			t.Errorf("%v are left while buyers hold all", reported)
+		}
+		buyers.proposeAndWait(t, &allocator.Confirm{ID: res.Reservation.ID}, time.Minute)
+		<-time.After(30 * time.Second)
+		if len(reported) != 1 || reported[0] != 0 {
+			t.Errorf("all are sold, and told was %v", reported)
+		}
+		buyers.proposeAndWait(t, &allocator.Return{ID: res.Reservation.ID, Key: allocator.Key{3}, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}, time.Minute)
+		<-time.After(2 * time.Minute)
+		if len(reported) != 2 || reported[1] != 1 {
+			t.Errorf("one has come back, and told was %v", reported)
+		}
+	})
+}
+
+// levelReports records the levels that anchors propose for supply events.
+type levelReports struct {
+	mu     sync.Mutex
+	levels map[allocator.SKU][]allocator.Quantity
+}
+
+// record is an option that records the proposals of a shard.
+func (n *levelReports) record(s *simShard, _ *Config) {
+	n.levels = make(map[allocator.SKU][]allocator.Quantity)
+	s.intercept = func(it *raftfsm.Item) bool {
+		command, _ := allocator.DecodeCommand(it.Command)
+		if note, ok := command.(*allocator.NoteSupply); ok {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			n.levels[note.SKU] = append(n.levels[note.SKU], note.Left)
+		}
+		return false
+	}
+}
+
+func (n *levelReports) expect(t *testing.T, when string, sku allocator.SKU, want string) {
+	t.Helper()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if got := fmt.Sprint(n.levels[sku]); got != want {
+		t.Errorf("%s: expected the reported levels %s, got %s", when, want, got)
+	}
+}
+
+// sell reserves and confirms units, and returns the reservation.
+func (s *simShard) sell(t *testing.T, order int, sku allocator.SKU, units allocator.Quantity) allocator.ReservationID {
+	t.Helper()
+	id := s.mustApply(t, newReserve(order, sku, units)).Reservation.ID
+	s.mustApply(t, &allocator.Confirm{ID: id})
+	return id
+}
+
+func TestStockAlertsCountAllShards(t *testing.T) {
+	var notes levelReports
+	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
+		sku := skuAnchoredAt(0, 3, "lamp")
+		c.shards[0].mustApply(t, &allocator.PutSKU{SKU: sku, HasOnHand: true, OnHand: 30, Policy: allocator.Policy{LowAt: 12}})
+		<-time.After(distributionTime)
+		c.shards[0].sell(t, 1, sku, 13) // The anchor has kept LowAt+1 units.
+		<-time.After(time.Second)
+		notes.expect(t, "only the anchor is empty", sku, "[]")
+		c.shards[1].sell(t, 2, sku, 10)
+		<-time.After(time.Second)
+		notes.expect(t, "two shards are empty", sku, "[7]")
+		last := c.shards[2].sell(t, 3, sku, 7)
+		<-time.After(time.Second)
+		notes.expect(t, "all shards are empty", sku, "[7 0]")
+
+		<-time.After(time.Minute)
+		c.shards[2].mustApply(t, &allocator.Return{ID: last, Key: allocator.Key{3}, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}})
+		<-time.After(recoveryInterval + time.Second)
+		notes.expect(t, "after a return", sku, "[7 0 1]")
+		c.expectLevels(t, "after a return", sku, 0, 0, 1)
+	}, notes.record)
+}
+
+func TestSoldOutSKUsCostFewReads(t *testing.T) {
+	const skus = 600
+	var notes levelReports
+	var sent traffic
+	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
+		c.shards[0].mustApply(t, &allocator.KeepReceipts{For: allocator.MaxReturnsFor})
+		catalogue := skusAnchoredAt(0, 2, skus)
+		c.createMany(t, catalogue, 1)
+		for i, sku := range catalogue[1:] {
+			c.shards[1].sell(t, i, sku, 1)
+		}
+		<-time.After(time.Minute)
+
+		before := sent.reads.Load()
+		<-time.After(10 * recoveryInterval)
+		if reads := sent.reads.Load() - before; reads == 0 || reads > 10 {
+			t.Errorf("expected up to 10 reads in an idle cluster, got %d", reads)
+		}
+		c.shards[1].sell(t, skus, catalogue[0], 1)
+		<-time.After(2 * alertScanInterval)
+		notes.expect(t, "among many sold-out SKUs", catalogue[0], "[0]")
+	}, notes.record, sent.record)
+}

@@ -1,0 +1,211 @@
+package waitqueue
+
+import (
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"stockade/allocator"
+)
+
+// invariantChecker checks that what a desk wants done fits together, whatever it is told.
+type invariantChecker struct {
+	t           *rapid.T
+	scheduler   *Desk
+	now         time.Time
+	buckets     map[allocator.SKU]*allocator.BucketReport
+	queued      map[ID][]Need
+	waitUntil   map[ID]time.Time
+	deadline    map[ID]time.Time
+	proposed    map[ID]bool
+	activeReads map[allocator.SKU]int
+	activePulls map[allocator.SKU]map[allocator.ShardID]bool
+}
+
+const checkedShards = 4
+
+var checkedSKUs = []allocator.SKU{"a", "b", "c"}
+
+func newInvariantChecker(t *rapid.T) *invariantChecker {
+	w := &invariantChecker{
+		t: t, now: simStart, buckets: map[allocator.SKU]*allocator.BucketReport{}, queued: map[ID][]Need{},
+		waitUntil: map[ID]time.Time{}, deadline: map[ID]time.Time{}, proposed: map[ID]bool{},
+		activeReads: map[allocator.SKU]int{}, activePulls: map[allocator.SKU]map[allocator.ShardID]bool{},
+	}
+	home := allocator.ShardID(rapid.IntRange(0, checkedShards-1).Draw(t, "home"))
+	for _, sku := range checkedSKUs {
+		w.buckets[sku] = &allocator.BucketReport{Shard: home, Shards: checkedShards, SKU: sku, Known: rapid.Bool().Draw(t, "known")}
+		w.activePulls[sku] = map[allocator.ShardID]bool{}
+	}
+	w.scheduler = NewDesk(home, checkedShards, w)
+	return w
+}
+
+// Level implements Local.
+func (w *invariantChecker) Level(sku allocator.SKU) allocator.BucketReport { return *w.buckets[sku] }
+
+// step has the desk go on, and checks what it wants.
+func (w *invariantChecker) step() {
+	actions, next := w.scheduler.Step(w.now)
+	for _, a := range actions {
+		w.checkAction(a)
+	}
+	if !next.IsZero() && !next.After(w.now) {
+		w.t.Fatalf("the next step is due at once: that has no end")
+	}
+	if w.scheduler.Len() > 0 && next.IsZero() && len(w.proposed) == 0 {
+		w.t.Fatalf("%d in line, and nothing will ever happen", w.scheduler.Len())
+	}
+	if w.scheduler.Len() != len(w.queued) {
+		w.t.Fatalf("%d in line, want %d", w.scheduler.Len(), len(w.queued))
+	}
+	if again, _ := w.scheduler.Step(w.now); len(again) > 0 {
+		w.t.Fatalf("nothing has happened, and it goes on: %s", describeActions(again))
+	}
+}
+
+// checkAction checks one action.
+func (w *invariantChecker) checkAction(a Action) {
+	switch a.Kind {
+	case Propose, Refuse, Late:
+		if _, ok := w.queued[a.ID]; !ok || w.proposed[a.ID] {
+			w.t.Fatalf("entry %d is answered or proposed already: %s", a.ID, describeAction(a))
+		}
+		if a.Kind == Propose {
+			w.proposed[a.ID] = true
+			return
+		}
+		if a.Kind == Refuse && !a.Unknown && (a.Units >= a.Quantity || w.now.Before(w.waitUntil[a.ID])) {
+			w.t.Fatalf("%s with %d units, waits until %v", describeAction(a), a.Units, w.waitUntil[a.ID])
+		}
+		if a.Kind == Late && w.now.Before(w.deadline[a.ID]) {
+			w.t.Fatalf("%s before its time", describeAction(a))
+		}
+		delete(w.queued, a.ID)
+	case Look:
+		if w.activeReads[a.SKU]++; w.activeReads[a.SKU] > 1 {
+			w.t.Fatalf("it looks twice at %s", a.SKU)
+		}
+	case Pull:
+		if a.Giver == w.scheduler.home || a.Giver >= checkedShards || !a.Open && a.Quantity == 0 || totalUnits(a.Claims) != a.Quantity || len(a.Claims) > MaxClaims {
+			w.t.Fatal(describeAction(a))
+		}
+		if w.activePulls[a.SKU][a.Giver] {
+			w.t.Fatalf("shard %d is asked twice for %s", a.Giver, a.SKU)
+		}
+		w.activePulls[a.SKU][a.Giver] = true
+	}
+}
+
+// enqueue has somebody come in.
+func (w *invariantChecker) enqueue(t *rapid.T) {
+	a := Arrival{Blind: rapid.Bool().Draw(t, "blind"), Parked: allocator.Millis(rapid.IntRange(1, 1000).Draw(t, "age"))}
+	for _, sku := range checkedSKUs {
+		if n := rapid.IntRange(0, 3).Draw(t, string(sku)); n > 0 {
+			a.Needs = append(a.Needs, Need{sku, allocator.Quantity(n)})
+		}
+	}
+	if len(a.Needs) == 0 {
+		return
+	}
+	a.Deadline = w.now.Add(drawDuration(t))
+	if rapid.Bool().Draw(t, "wait") {
+		a.WaitUntil = w.now.Add(drawDuration(t))
+	}
+	id, _ := w.scheduler.Park(a)
+	w.queued[id], w.waitUntil[id], w.deadline[id] = a.Needs, a.WaitUntil, a.Deadline
+}
+
+func drawDuration(t *rapid.T) time.Duration {
+	return time.Duration(rapid.IntRange(0, 2000).Draw(t, "ms")) * time.Millisecond
+}
+
+// takeProposedEntry draws an entry whose proposal is under way; zero: there is none.
+func (w *invariantChecker) takeProposedEntry(t *rapid.T) ID {
+	if len(w.proposed) == 0 {
+		return 0
+	}
+	id := ID(rapid.IntRange(0, 200).Draw(t, "entry"))
+	for !w.proposed[id] {
+		id = (id + 1) % 1000
+	}
+	delete(w.proposed, id)
+	return id
+}
+
+// deliverView answers a look, or tells what nobody has asked for.
+func (w *invariantChecker) deliverView(t *rapid.T) {
+	sku := rapid.SampledFrom(checkedSKUs).Draw(t, "sku")
+	var cut allocator.Cut
+	var missing []allocator.ShardID
+	for i := range allocator.ShardID(checkedShards) {
+		r := allocator.BucketReport{Shard: i, Shards: checkedShards}
+		if i == w.scheduler.home {
+			r = w.Level(sku)
+		} else if rapid.IntRange(0, 9).Draw(t, "silent") == 0 {
+			missing = append(missing, i)
+			continue
+		} else if r.Known = rapid.Bool().Draw(t, "known"); r.Known {
+			r.Available = allocator.Quantity(rapid.IntRange(0, 4).Draw(t, "available"))
+			acked := allocator.Quantity(rapid.IntRange(0, 2).Draw(t, "acked"))
+			r.Flows = []allocator.Flow{{Peer: w.scheduler.home, Sent: acked + allocator.Quantity(rapid.IntRange(0, 2).Draw(t, "sent")), Acked: acked}}
+			r.Deposited = allocator.Quantity(rapid.IntRange(0, 4).Draw(t, "deposited"))
+		}
+		cut = append(cut, r)
+	}
+	w.activeReads[sku] = 0
+	asOf := w.now.Add(-time.Duration(rapid.IntRange(0, 60).Draw(t, "age")) * time.Millisecond)
+	w.scheduler.Picture(sku, asOf, cut, missing, rapid.Bool().Draw(t, "final"))
+}
+
+// finishPull answers an ask.
+func (w *invariantChecker) finishPull(t *rapid.T) {
+	sku := rapid.SampledFrom(checkedSKUs).Draw(t, "sku")
+	for donor := range allocator.ShardID(checkedShards) {
+		if w.activePulls[sku][donor] {
+			delete(w.activePulls[sku], donor)
+			w.scheduler.Granted(w.now, sku, donor, allocator.Quantity(rapid.IntRange(0, 3).Draw(t, "units")))
+			return
+		}
+	}
+}
+
+// TestSchedulerIsConsistent tells a desk anything in any order. Everybody is answered
+// once; nobody is proposed who is being proposed; a giver is asked once at a time,
+// and never itself; and when nothing happens it does nothing.
+func TestSchedulerIsConsistent(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w := newInvariantChecker(t)
+		t.Repeat(map[string]func(*rapid.T){
+			"park":    w.enqueue,
+			"picture": w.deliverView,
+			"granted": w.finishPull,
+			"short": func(t *rapid.T) {
+				if id := w.takeProposedEntry(t); id > 0 {
+					needs := []Need{{rapid.SampledFrom(checkedSKUs).Draw(t, "sku"), 1}}
+					if rapid.Bool().Draw(t, "same") {
+						needs = nil
+					}
+					w.scheduler.Short(id, needs, false)
+				}
+			},
+			"done": func(t *rapid.T) {
+				if id := w.takeProposedEntry(t); id > 0 {
+					w.scheduler.Done(id)
+					delete(w.queued, id)
+				}
+			},
+			"bucket": func(t *rapid.T) {
+				r := w.buckets[rapid.SampledFrom(checkedSKUs).Draw(t, "sku")]
+				r.Known, r.Available = true, allocator.Quantity(rapid.IntRange(0, 5).Draw(t, "available"))
+				if q := w.scheduler.queues[r.SKU]; q != nil {
+					w.scheduler.markDirty(q)
+				}
+			},
+			"changed": func(t *rapid.T) { w.scheduler.Changed(rapid.SampledFrom(checkedSKUs).Draw(t, "sku")) },
+			"later":   func(t *rapid.T) { w.now = w.now.Add(drawDuration(t) / 20) },
+			"":        func(t *rapid.T) { w.step() },
+		})
+	})
+}

@@ -1,0 +1,86 @@
+package waitqueue
+
+import (
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"stockade/allocator"
+)
+
+// drawDonors draws the offers of a cluster: some empty, some with much, with
+// even, uneven or unknown demand.
+func drawDonors(t *rapid.T) []donorStock {
+	donors := make([]donorStock, rapid.IntRange(1, 64).Draw(t, "shards"))
+	top := rapid.SampledFrom([]int64{3, 100, 10_000, allocator.MaxOnHand / 64}).Draw(t, "top")
+	fastest := rapid.SampledFrom([]float64{0, 1, 100, 100_000}).Draw(t, "fastest")
+	for i := range donors {
+		donors[i] = donorStock{
+			Shard:     allocator.ShardID(i),
+			Available: allocator.Quantity(rapid.Int64Range(0, top).Draw(t, "available")),
+			Rate:      rapid.Float64Range(0, fastest).Draw(t, "rate"),
+		}
+	}
+	return donors
+}
+
+func totalAvailable(donors []donorStock) (total allocator.Quantity) {
+	for _, b := range donors {
+		total += b.Available
+	}
+	return total
+}
+
+func TestPlannedPullsCoverTheNeed(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		donors := drawDonors(t)
+		home := allocator.ShardID(rapid.IntRange(0, len(donors)-1).Draw(t, "home"))
+		elsewhere := totalAvailable(donors) - donors[home].Available
+		need := allocator.Quantity(rapid.Int64Range(0, int64(elsewhere)+3).Draw(t, "need"))
+		round := rapid.IntRange(0, 1<<40).Draw(t, "turn")
+
+		all := planPulls(home, need, donors, round)
+		var asked allocator.Quantity
+		seen := map[allocator.ShardID]bool{home: true}
+		for _, a := range all {
+			if seen[a.Giver] {
+				t.Fatalf("shard %d is asked twice, or is the home itself: %+v", a.Giver, all)
+			}
+			seen[a.Giver] = true
+			if a.Quantity < 1 || a.Quantity > donors[a.Giver].Available {
+				t.Fatalf("ask %+v of %+v", a, donors[a.Giver])
+			}
+			asked += a.Quantity
+		}
+		if want := min(need, elsewhere); asked != want {
+			t.Fatalf("asked for %d, want %d", asked, want)
+		}
+		if again := planPulls(home, need, rapid.Permutation(donors).Draw(t, "order"), round); !slices.Equal(all, again) {
+			t.Fatalf("the order of the offers matters: %+v and %+v", all, again)
+		}
+	})
+}
+
+// Homes that are short at the same moment do not all ask the same of equal givers.
+func TestHomesPullFromDifferentDonors(t *testing.T) {
+	donors := make([]donorStock, 64)
+	for i := range donors {
+		donors[i] = donorStock{Shard: allocator.ShardID(i), Available: 1}
+	}
+	asked := map[allocator.ShardID]int{}
+	for home := range 64 {
+		asked[planPulls(allocator.ShardID(home), 1, donors, 0)[0].Giver]++
+	}
+	if len(asked) < 32 {
+		t.Errorf("64 homes ask only %d givers", len(asked))
+	}
+	donors[9].Available = 100
+	if a := planPulls(3, 1, donors, 0); a[0].Giver != 9 {
+		t.Errorf("the richest is shard 9, asked is %+v", a)
+	}
+	donors[9].Rate = 100 / pullLagSeconds // sold out by the time it is asked
+	if a := planPulls(3, 1, donors, 0); a[0].Giver == 9 {
+		t.Errorf("asked is shard 9, which will have none")
+	}
+}

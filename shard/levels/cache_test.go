@@ -1,0 +1,51 @@
+package levels
+
+import (
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"stockade/allocator"
+	"stockade/shard/shardrpc"
+)
+
+// TestCacheAcceptsAnyReply gives a board of two shards whatever a node may say: levels are never
+// newer than the last poll, and what is shown has each shard once.
+func TestCacheAcceptsAnyReply(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		b := levelCache{shards: make([]*shardCache, 2), activeShards: 2}
+		w := &trackedSKU{sku: "a"}
+		f := newStreamState()
+		f.subscription.skus["a"] = true
+		for now := range instant(rapid.IntRange(1, 3).Draw(t, "polls")) {
+			f.recordPoll(now + 1)
+			b.applyReply(f, drawReply(t), func(sku allocator.SKU) *trackedSKU {
+				if sku == w.sku {
+					return w
+				}
+				return nil
+			})
+			if at := instant(b.asOf.Load()); at < 0 || at > now+1 {
+				t.Fatalf("as of %d after a poll at %d", at, now+1)
+			}
+			if v := b.viewOf(w); v.cut != nil && !v.cut.Complete(2) {
+				t.Fatalf("a cut of %+v", v.cut)
+			}
+		}
+	})
+}
+
+func drawReply(t *rapid.T) (r shardrpc.LevelsReply) {
+	shard := rapid.Map(rapid.IntRange(0, 3), func(i int) allocator.ShardID { return allocator.ShardID(i) })
+	for range rapid.IntRange(0, 4).Draw(t, "shards") {
+		levels := shardrpc.ShardLevels{Shard: shard.Draw(t, "shard"), AsOf: rapid.SampledFrom([]uint64{0, 1, 2, 3, 1 << 63}).Draw(t, "as of")}
+		for range rapid.IntRange(0, 2).Draw(t, "reports") {
+			levels.Changed = append(levels.Changed, allocator.BucketReport{
+				SKU: rapid.SampledFrom([]allocator.SKU{"a", "b", ""}).Draw(t, "sku"), Shard: shard.Draw(t, "of"), Shards: 2, Known: rapid.Bool().Draw(t, "known"),
+				Flows: []allocator.Flow{{Peer: shard.Draw(t, "peer"), Sent: -1}, {Peer: 900, Received: 7}},
+			})
+		}
+		r.Shards = append(r.Shards, levels)
+	}
+	return r
+}
