@@ -10,10 +10,11 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// previewPool lends the memory that a look ahead takes.
+// previewPool reuses the memory that predicting the outcome of a reservation needs.
 var previewPool = sync.Pool{New: func() any { return new(ledger.Preview) }}
 
-// admission decides about reservations before the log, as the rules of package line say.
+// admission decides whether a reservation is rejected, queued or proposed, before it costs a log entry. The rules
+// are in package waitqueue.
 type admission struct {
 	*Stock
 	queues    *waitQueues
@@ -21,12 +22,13 @@ type admission struct {
 	existence *existenceChecker
 }
 
-// tryBypassLog refuses a reservation, or lets it wait, without a log entry; false: it must enter the log.
+// tryBypassLog rejects or queues a reservation without writing a log entry. It returns false if the caller must
+// propose the reservation.
 func (a *admission) tryBypassLog(p *shardrpc.Proposal) bool {
 	preview := previewPool.Get().(*ledger.Preview)
 	defer previewPool.Put(preview)
 	if !preview.Read(p.Command) {
-		return false // nothing invalid gets into the log
+		return false // The proposer rejects an invalid command.
 	}
 	fullReason := a.Replica.NoRoom()
 	hasQueue, mayBypass := a.mayBypassLog(preview)
@@ -34,17 +36,21 @@ func (a *admission) tryBypassLog(p *shardrpc.Proposal) bool {
 		return false
 	}
 	predicted := a.predict(preview)
-	if predicted.outcome.Code == allocator.CodeSKUComposed { // decides nothing: the router asks for the components next
-		a.respond(p, a.responseWithoutLog(allocator.Result{Code: predicted.outcome.Code, At: predicted.logTime, SKU: predicted.outcome.Composed}))
+	outcome := predicted.outcome
+	if outcome.Code == allocator.CodeSKUComposed {
+		// This result decides nothing. The router expands the bundle into its components and retries.
+		isBundle := allocator.Result{Code: outcome.Code, At: predicted.logTime, SKU: outcome.Composed}
+		a.respond(p, a.responseWithoutLog(isBundle))
 		return true
 	}
-	decision := waitqueue.Receive(predicted.outcome, hasQueue)
-	if decision == waitqueue.ToLog && (fullReason == shardrpc.ReasonNone || predicted.outcome.Seen || predicted.outcome.Code != allocator.CodeOK) {
+	decision := waitqueue.Receive(outcome, hasQueue)
+	needsMemory := !outcome.Seen && outcome.Code == allocator.CodeOK
+	if decision == waitqueue.ToLog && (fullReason == shardrpc.ReasonNone || !needsMemory) {
 		return false
 	}
 	lines := preview.Lines()
 	switch {
-	case fullReason != shardrpc.ReasonNone: // sold out is the better answer: it is final
+	case fullReason != shardrpc.ReasonNone: // Prefer an out-of-stock rejection, because it is final.
 		if decision != waitqueue.Short || !a.rejectIfSoldOut(p, lines, predicted) {
 			a.respond(p, a.notApplied(fullReason))
 		}
@@ -57,26 +63,29 @@ func (a *admission) tryBypassLog(p *shardrpc.Proposal) bool {
 	return true
 }
 
-// mayBypassLog reports whether a reservation is worth a look at the state before it enters the log: when
-// others wait for a SKU of it (lined), one was refused lately, or this shard may have no or few units of one.
+// mayBypassLog reports whether it is worth predicting the outcome of a reservation before proposing it. That is the
+// case if one of its SKUs has a wait queue (hasQueue), was recently sold out, or may have few or no units in this
+// shard. The call also counts the reservation as demand.
 func (a *admission) mayBypassLog(preview *ledger.Preview) (hasQueue, mayBypass bool) {
 	hasQueue, scarce := a.queues.queuedOrScarce(preview)
 	return hasQueue, !a.demand.countRequest(preview) || hasQueue || scarce
 }
 
-// prediction is what a reservation would meet now.
+// prediction is the outcome that a reservation would have if it were applied now.
 type prediction struct {
 	outcome         ledger.Outlook
-	logTime         allocator.Millis // log time
-	appliedCommands uint64           // commands, then
-	unknownSKU      allocator.SKU    // the first without a bucket here
+	logTime         allocator.Millis
+	appliedCommands uint64        // the number of commands that the state had applied
+	unknownSKU      allocator.SKU // the first SKU that has no bucket in this shard
 }
 
-// predict looks at the applied state, and remembers which SKUs have a bucket here.
+// predict computes the outcome of a reservation from the applied state. It also records which of the reservation's
+// SKUs have a bucket in this shard.
 func (a *admission) predict(preview *ledger.Preview) (predicted prediction) {
 	predicted.logTime = a.Replica.Now()
 	a.Replica.Read(func(s *ledger.State) {
-		predicted.outcome, predicted.appliedCommands = preview.Reserve(s, predicted.logTime), s.Applied()
+		predicted.outcome = preview.Reserve(s, predicted.logTime)
+		predicted.appliedCommands = s.Applied()
 		for sku := range preview.SKUs() {
 			if s.Knows(sku) {
 				a.demand.recordBucket(sku, s.Available(sku))
@@ -88,13 +97,17 @@ func (a *admission) predict(preview *ledger.Preview) (predicted prediction) {
 	return predicted
 }
 
-// enqueue lets a reservation wait that has not been in the log yet.
+// enqueue adds a reservation that has not been proposed yet to the wait queues of its SKUs.
 func (a *admission) enqueue(p *shardrpc.Proposal, lines []allocator.Line, predicted prediction) {
-	a.queues.add(&queuedRequest{Proposal: p}, waitqueue.Arrival{Needs: waitqueue.NeedsFor(lines), Blind: predicted.unknownSKU != "", Parked: predicted.logTime})
+	a.queues.add(&queuedRequest{Proposal: p}, waitqueue.Arrival{
+		Needs:  waitqueue.NeedsFor(lines),
+		Blind:  predicted.unknownSKU != "",
+		Parked: predicted.logTime,
+	})
 }
 
-// rejectIfSoldOut answers that there are not enough units in all shards together, if that is known and the
-// request does not wait for some to come back.
+// rejectIfSoldOut rejects a reservation if the cached levels prove that all shards together have too few units. It
+// returns false, and does nothing, if there is no such proof or if the request is willing to wait for stock.
 func (a *admission) rejectIfSoldOut(p *shardrpc.Proposal, lines []allocator.Line, predicted prediction) bool {
 	if !p.WaitUntil.IsZero() {
 		return false
@@ -105,13 +118,19 @@ func (a *admission) rejectIfSoldOut(p *shardrpc.Proposal, lines []allocator.Line
 	}
 	a.Metrics.rejections.Inc()
 	a.queues.markScarce(short.SKU)
-	res := allocator.Result{Code: allocator.CodeInsufficientStock, At: predicted.logTime, SKU: short.SKU, Requested: short.Quantity, Available: available}
+	res := allocator.Result{
+		Code:      allocator.CodeInsufficientStock,
+		At:        predicted.logTime,
+		SKU:       short.SKU,
+		Requested: short.Quantity,
+		Available: available,
+	}
 	a.rejectOutOfStock(waitqueue.NeedsFor(lines), res, p.Deadline, func(r shardrpc.Response) { a.respond(p, r) })
 	return true
 }
 
-// enqueueIfSKUExists has a reservation wait until this shard has a bucket of a SKU. In a flood of made-up ones it first
-// finds out whether there is such a SKU at all.
+// enqueueIfSKUExists queues a reservation until this shard has a bucket for its unknown SKU. During a flood of
+// requests for nonexistent SKUs, it first asks the anchor whether the SKU exists.
 func (a *admission) enqueueIfSKUExists(p *shardrpc.Proposal, lines []allocator.Line, predicted prediction) {
 	if !a.existence.shouldCheckFirst(predicted.unknownSKU) {
 		a.enqueue(p, lines, predicted)
@@ -122,10 +141,13 @@ func (a *admission) enqueueIfSKUExists(p *shardrpc.Proposal, lines []allocator.L
 		case skuExists:
 			a.enqueue(p, lines, predicted)
 		case skuAbsent:
-			a.respond(p, a.responseWithoutLog(allocator.Result{Code: allocator.CodeSKUNotFound, At: predicted.logTime, SKU: predicted.unknownSKU}))
+			notFound := allocator.Result{Code: allocator.CodeSKUNotFound, At: predicted.logTime, SKU: predicted.unknownSKU}
+			a.respond(p, a.responseWithoutLog(notFound))
 		case existenceTimedOut:
 			a.respond(p, shardrpc.Response{
-				Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonStockUnreachable, Shard: allocator.Anchor(predicted.unknownSKU, a.Anchors()),
+				Outcome: shardrpc.NotApplied,
+				Reason:  shardrpc.ReasonStockUnreachable,
+				Shard:   allocator.Anchor(predicted.unknownSKU, a.Anchors()),
 			})
 		case existenceOverloaded:
 			a.respond(p, a.notApplied(shardrpc.ReasonOverloaded))

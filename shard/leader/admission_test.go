@@ -13,13 +13,16 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// liveLevels are those of a simCluster, as of now.
+// liveLevels implements Levels with the current levels of a simCluster. It tracks every SKU from its first use.
 type liveLevels struct {
 	cluster *simCluster
 	tracked *sync.Map
 }
 
-func (k liveLevels) Want(sku allocator.SKU) bool { k.tracked.Store(sku, true); return true }
+func (k liveLevels) Want(sku allocator.SKU) bool {
+	k.tracked.Store(sku, true)
+	return true
+}
 
 func (k liveLevels) Keep(sku allocator.SKU) bool { return k.Want(sku) }
 
@@ -41,7 +44,7 @@ func (k liveLevels) SoldOut(sku allocator.SKU, units allocator.Quantity) bool {
 	return ok && cut.Consistent() && cut.Known() && cut.Units() < units
 }
 
-// runClusterWithLevels runs f with a cluster whose leaders know all levels.
+// runClusterWithLevels is like runCluster, but gives the leaders a level cache that is never stale.
 func runClusterWithLevels(t *testing.T, shards int, seed uint64, f func(t *testing.T, c *simCluster), options ...configOption) {
 	t.Helper()
 	wanted := new(sync.Map)
@@ -49,51 +52,52 @@ func runClusterWithLevels(t *testing.T, shards int, seed uint64, f func(t *testi
 	runCluster(t, shards, seed, f, append([]configOption{known}, options...)...)
 }
 
-// TestRejectionsCostNoLogEntry sells a SKU out. From the first refusal on requests
-// are refused from memory, but who repeats a key gets its first answer.
+// TestRejectionsCostNoLogEntry sells a SKU out. After the first rejection, further requests are rejected from
+// memory, but a retry of a successful request still gets its replay.
 func TestRejectionsCostNoLogEntry(t *testing.T) {
 	runClusterWithLevels(t, 4, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, "hot", 200)
 		for i := range 201 {
 			res, _ := c.shards[i%4].proposeAndWait(t, newReserve(i, "hot", 1), time.Minute)
 			if want := i < 200; want != (res.Code == allocator.CodeOK) {
-				t.Fatalf("request %d: %v", i, res.Code)
+				t.Fatalf("request %d returned %v, want success: %v", i, res.Code, want)
 			}
 		}
-		for i, s := range c.shards { // each home has to see that it is short once
+		for i, s := range c.shards { // Each shard must first find the SKU sold out once.
 			s.proposeAndWait(t, newReserve(300+i, "hot", 1), time.Minute)
 		}
-		<-time.After(100 * time.Millisecond) // for acknowledgements under way
+		<-time.After(100 * time.Millisecond) // Let the acknowledgements arrive.
 		before := c.appliedCommands()
 		for i := range 100 {
 			res, _ := c.shards[i%4].proposeAndWait(t, newReserve(1000+i, "hot", 1), time.Minute)
 			if res.Code != allocator.CodeInsufficientStock || res.SKU != "hot" || res.Requested != 1 || res.Available != 0 {
-				t.Fatalf("%+v", res)
+				t.Fatalf("a request for the sold-out SKU returned %+v, want insufficient stock with 0 of 1 units", res)
 			}
 		}
 		if n := c.appliedCommands() - before; n != 0 {
-			t.Errorf("100 refusals took %d log entries", n)
+			t.Errorf("100 rejections took %d log entries, want 0", n)
 		}
 		for i := range 200 {
 			res, _ := c.shards[i%4].proposeAndWait(t, newReserve(i, "hot", 1), time.Minute)
 			if res.Code != allocator.CodeOK || !res.Replayed {
-				t.Fatalf("request %d again: %v, replayed %v", i, res.Code, res.Replayed)
+				t.Fatalf("the retry of request %d returned %v (replayed: %v), want a replayed success", i, res.Code, res.Replayed)
 			}
 		}
 		again := newReserve(7, "hot", 1)
 		again.Body++
 		if res, _ := c.shards[3].proposeAndWait(t, again, time.Minute); res.Code != allocator.CodeKeyReused {
-			t.Errorf("another body under a used key: %v", res.Code)
+			t.Errorf("a different request with a used key returned %v, want a key-reuse rejection", res.Code)
 		}
 	})
 }
 
-// TestBundlesCostNoLogEntry: that a SKU has components is said from memory, once a shard knows it, whatever else is lacking.
+// TestBundlesCostNoLogEntry checks that a shard that knows a SKU to be a bundle says so from memory, even if
+// another line of the cart is out of stock.
 func TestBundlesCostNoLogEntry(t *testing.T) {
 	runClusterWithLevels(t, 4, 1, func(t *testing.T, c *simCluster) {
 		put := &allocator.PutSKU{Key: allocator.Key{2}, SKU: "bundle", Policy: allocator.Policy{Composed: true}}
 		if res, _ := c.shards[allocator.Anchor("bundle", 4)].proposeAndWait(t, put, time.Minute); res.Code != allocator.CodeOK {
-			t.Fatal(res.Code)
+			t.Fatalf("creating the bundle returned %v, want success", res.Code)
 		}
 		c.createSKU(t, "mug", 1)
 		before := uint64(0)
@@ -101,51 +105,51 @@ func TestBundlesCostNoLogEntry(t *testing.T) {
 			cart := newReserve(i, "bundle", 1)
 			cart.Lines = append(cart.Lines, allocator.Line{SKU: "mug", Quantity: 9})
 			if res, _ := c.shards[i%4].proposeAndWait(t, cart, time.Minute); res.Code != allocator.CodeSKUComposed || res.SKU != "bundle" {
-				t.Fatalf("%d: %+v", i, res)
+				t.Fatalf("request %d returned %+v, want a result that identifies the bundle", i, res)
 			}
 			if i == 7 {
-				<-time.After(100 * time.Millisecond) // for acknowledgements under way
+				<-time.After(100 * time.Millisecond) // Let the acknowledgements arrive.
 				before = c.appliedCommands()
 			}
 		}
 		if n := c.appliedCommands() - before; n != 0 {
-			t.Errorf("4 answers took %d log entries", n)
+			t.Errorf("4 responses took %d log entries, want 0", n)
 		}
 	})
 }
 
-// TestFullMemoryRejectsNewReservations: those that there are can be asked for again, prolonged and ended, and then
-// there may be room. Who asks for what is sold out is told so.
+// TestFullMemoryRejectsNewReservations checks that a full shard still replays, extends and confirms existing
+// reservations, and still reports a sold-out SKU as sold out.
 func TestFullMemoryRejectsNewReservations(t *testing.T) {
 	runClusterWithLevels(t, 2, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, "hot", 100)
 		c.createSKU(t, "gone", 0)
 		home := c.shards[1]
 		res, _ := home.proposeAndWait(t, newReserve(1, "hot", 1), time.Minute)
-		home.proposeAndWait(t, newReserve(2, "gone", 1), time.Minute) // from here on it is known to be sold out
+		home.proposeAndWait(t, newReserve(2, "gone", 1), time.Minute) // The shard now knows that the SKU is sold out.
 		home.full.Store(true)
 		if _, r := home.proposeAndWait(t, newReserve(3, "hot", 1), time.Minute); r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonMemoryFull {
-			t.Errorf("a new reservation: %v, %v", r.Outcome, r.Reason)
+			t.Errorf("a new reservation returned %v (%v), want not applied because memory is full", r.Outcome, r.Reason)
 		}
 		if again, _ := home.proposeAndWait(t, newReserve(1, "hot", 1), time.Minute); again.Code != allocator.CodeOK || !again.Replayed {
-			t.Errorf("the same reservation again: %v", again.Code)
+			t.Errorf("a retry returned %v, want a replayed success", again.Code)
 		}
 		if sold, r := home.proposeAndWait(t, newReserve(4, "gone", 1), time.Minute); sold.Code != allocator.CodeInsufficientStock {
-			t.Errorf("what is sold out: %v, %v", sold.Code, r.Reason)
+			t.Errorf("a request for a sold-out SKU returned %v (%v), want insufficient stock", sold.Code, r.Reason)
 		}
 		for _, end := range []allocator.Command{&allocator.Extend{ID: res.Reservation.ID, TTL: 1000}, &allocator.Confirm{ID: res.Reservation.ID}} {
 			if done, _ := home.proposeAndWait(t, end, time.Minute); done.Code != allocator.CodeOK {
-				t.Errorf("%T: %v", end, done.Code)
+				t.Errorf("%T returned %v, want success", end, done.Code)
 			}
 		}
 		home.full.Store(false)
 		if next, _ := home.proposeAndWait(t, newReserve(3, "hot", 1), time.Minute); next.Code != allocator.CodeOK {
-			t.Errorf("when there is room again: %v", next.Code)
+			t.Errorf("a reservation after memory was freed returned %v, want success", next.Code)
 		}
 	})
 }
 
-// successorLevels are levels of a time when another leads shard 1, once they are on.
+// successorLevels, once enabled, makes the level of shard 1 look as if a newer leader had reported it.
 type successorLevels struct {
 	Levels
 	enabled *atomic.Bool
@@ -159,9 +163,8 @@ func (n successorLevels) Cut(sku allocator.SKU) (allocator.Cut, time.Time, bool)
 	return cut, asOf, ok
 }
 
-// TestDeposedLeaderRejectsNothing: a leader that does not know yet that another has
-// taken over may lack the key of a reservation that the other made. Who repeats it
-// is not refused, though all levels say that nothing is left.
+// TestDeposedLeaderRejectsNothing checks that a leader does not reject requests if the levels show that it has a
+// successor, even though the SKU is sold out. The request may be a retry of a reservation that the successor made.
 func TestDeposedLeaderRejectsNothing(t *testing.T) {
 	var deposed atomic.Bool
 	runClusterWithLevels(t, 4, 1, func(t *testing.T, c *simCluster) {
@@ -171,20 +174,20 @@ func TestDeposedLeaderRejectsNothing(t *testing.T) {
 		}
 		home := c.shards[1]
 		if res, _ := home.proposeAndWait(t, newReserve(10, "hot", 1), time.Minute); res.Code != allocator.CodeInsufficientStock {
-			t.Fatalf("sold out: %v", res.Code)
+			t.Fatalf("a request for the sold-out SKU returned %v, want insufficient stock", res.Code)
 		}
 		deposed.Store(true)
 		for i := range 2 {
 			_, r := home.proposeAndWait(t, newReserve(20+i, "hot", 1), 500*time.Millisecond)
 			if r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonDeadline {
-				t.Errorf("%+v", r)
+				t.Errorf("the deposed leader returned %+v, want not applied because of the deadline", r)
 			}
 		}
 	}, func(_ *simShard, cfg *Config) { cfg.Levels = successorLevels{cfg.Levels, &deposed} })
 }
 
-// TestWaitQueueServesInArrivalOrder lets requests wait for units that come back: they are served in
-// order of arrival and before a newcomer, and refused when their time is over.
+// TestWaitQueueServesInArrivalOrder lets requests wait for canceled units. They must be served in order of arrival
+// and before a newcomer, and rejected when their wait ends.
 func TestWaitQueueServesInArrivalOrder(t *testing.T) {
 	runClusterWithLevels(t, 1, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, "hot", 3)
@@ -216,13 +219,13 @@ func TestWaitQueueServesInArrivalOrder(t *testing.T) {
 		wait(12, 30*time.Second)
 		<-time.After(5 * time.Second)
 		if rejected.Load() != 1 || len(order) != 0 {
-			t.Fatalf("after 5 s %d are refused and %d served", rejected.Load(), len(order))
+			t.Fatalf("after 5 s, %d requests were rejected and %d served, want 1 and 0", rejected.Load(), len(order))
 		}
 		home.proposeAndWait(t, &allocator.Cancel{ID: held[0]}, time.Minute)
 		if first := <-order; first != 10 {
-			t.Errorf("%d was served first", first)
+			t.Errorf("request %d was served first, want 10", first)
 		}
-		// One unit comes back and somebody new asks at the same moment.
+		// One unit is released while a new request arrives.
 		newcomer := make(chan allocator.Code, 1)
 		home.frontend.Propose(&shardrpc.Proposal{
 			Command: (&allocator.Cancel{ID: held[1]}).AppendTo(nil), Deadline: time.Now().Add(time.Minute), Done: func(shardrpc.Response) {},
@@ -232,18 +235,19 @@ func TestWaitQueueServesInArrivalOrder(t *testing.T) {
 			newcomer <- res.Code
 		}()
 		if second := <-order; second != 12 {
-			t.Errorf("%d was served second", second)
+			t.Errorf("request %d was served second, want 12", second)
 		}
 		if code := <-newcomer; code != allocator.CodeInsufficientStock {
-			t.Errorf("the newcomer: %v", code)
+			t.Errorf("the new request returned %v, want insufficient stock", code)
 		}
 		if took := time.Since(began); took > 10*time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("serving the queue took %v, want at most 10s", took)
 		}
 	})
 }
 
-// TestDisconnectedRequestGetsNoUnits: units go to who is next in line, and are not held for somebody whose node has died.
+// TestDisconnectedRequestGetsNoUnits checks that a released unit goes to the next request if the node that sent the
+// first request has died.
 func TestDisconnectedRequestGetsNoUnits(t *testing.T) {
 	runClusterWithLevels(t, 1, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, "hot", 1)
@@ -264,13 +268,13 @@ func TestDisconnectedRequestGetsNoUnits(t *testing.T) {
 		}
 		home.proposeAndWait(t, &allocator.Cancel{ID: first.Reservation.ID}, time.Minute)
 		if n := <-served; n != 1 {
-			t.Error("the unit is held for nobody")
+			t.Error("the disconnected request got the unit, want the next request to get it")
 		}
 	})
 }
 
-// TestPauseRejectsQueuedRequests pauses a SKU that somebody waits for: he is told so, and
-// not at the end of his wait that there were no units.
+// TestPauseRejectsQueuedRequests pauses a SKU for which requests are waiting. They must be rejected as paused at
+// once, not as out of stock at the end of their wait.
 func TestPauseRejectsQueuedRequests(t *testing.T) {
 	runClusterWithLevels(t, 4, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, "hot", 1)
@@ -290,24 +294,23 @@ func TestPauseRejectsQueuedRequests(t *testing.T) {
 		began := time.Now()
 		for range 2 {
 			if code := <-responses; code != allocator.CodeSKUPaused {
-				t.Errorf("who waited was told %v", code)
+				t.Errorf("a queued request returned %v, want a rejection as paused", code)
 			}
 		}
 		if took := time.Since(began); took > time.Second {
-			t.Errorf("it took %v", took)
+			t.Errorf("the rejections took %v, want at most 1s", took)
 		}
 	})
 }
 
-// TestWaitQueueIsBounded parks more than there is room for: the rest is refused at
-// once, as overload.
+// TestWaitQueueIsBounded queues more requests than the limit. The excess must be rejected as overload.
 func TestWaitQueueIsBounded(t *testing.T) {
 	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
 		anchor := allocator.Anchor("far", 2)
 		c.createSKU(t, "far", 1)
 		<-time.After(time.Second)
 		home := c.shards[1-anchor]
-		home.proposeAndWait(t, newReserve(0, "far", 1), time.Minute) // opens the bucket and takes the unit
+		home.proposeAndWait(t, newReserve(0, "far", 1), time.Minute) // This opens the bucket and takes the only unit.
 		c.shards[anchor].setDown(true)
 		var overloaded, unreachable atomic.Int64
 		var wg sync.WaitGroup
@@ -328,13 +331,14 @@ func TestWaitQueueIsBounded(t *testing.T) {
 		}
 		wg.Wait()
 		if overloaded.Load() != 100 || unreachable.Load() != waitqueue.MaxEntries {
-			t.Errorf("%d overloaded, %d unreachable", overloaded.Load(), unreachable.Load())
+			t.Errorf("got %d overloaded and %d unreachable, want 100 and %d",
+				overloaded.Load(), unreachable.Load(), waitqueue.MaxEntries)
 		}
 	})
 }
 
-// deposedCluster answers looks as a leader does that has been deposed: by what shard 1 had before it got
-// its units. It passes no barrier, so strong looks find the other one.
+// deposedCluster simulates a deposed leader of one shard, which replies to reads with staleReport. A deposed leader
+// cannot pass a barrier, so linearizable reads reach its successor.
 type deposedCluster struct {
 	Cluster
 	staleReport allocator.BucketReport
@@ -350,8 +354,8 @@ func (c deposedCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery
 	return results
 }
 
-// TestStaleReportCausesNoRejection: levels have no room for a SKU, and one of the shards that are asked
-// instead is answered for by a leader that another has followed. Nobody is refused by its word.
+// TestStaleReportCausesNoRejection runs without a level cache, so the leader must read the other shards. A deposed
+// leader's stale report must not cause a rejection.
 func TestStaleReportCausesNoRejection(t *testing.T) {
 	sku := skuAnchoredAt(1, 3, "hot")
 	empty := allocator.BucketReport{SKU: sku, Shard: 1, Shards: 3, Known: true}
@@ -359,17 +363,17 @@ func TestStaleReportCausesNoRejection(t *testing.T) {
 		c.createSKU(t, sku, 0)
 		home := c.shards[0]
 		if res, _ := home.proposeAndWait(t, newReserve(1, sku, 1), time.Minute); res.Code != allocator.CodeInsufficientStock {
-			t.Fatal(res.Code)
+			t.Fatalf("a request for the empty SKU returned %v, want insufficient stock", res.Code)
 		}
 		c.shards[1].proposeAndWait(t, &allocator.Restock{Key: allocator.Key{3}, SKU: sku, Quantity: 1}, time.Minute)
 		if res, r := home.proposeAndWait(t, newReserve(2, sku, 1), time.Second); r.Outcome == shardrpc.Applied && res.Code != allocator.CodeOK {
-			t.Errorf("refused while there is a unit: %+v", res)
+			t.Errorf("a request after the restock returned %+v, want no rejection", res)
 		}
 	}, func(_ *simShard, cfg *Config) { cfg.Cluster = deposedCluster{cfg.Cluster, empty} })
 }
 
-// TestPauseTakesPrecedenceOverShortage: the SKU is paused while somebody waits in line. When
-// his time is over he is told that, which comes before any lack of units.
+// TestPauseTakesPrecedenceOverShortage pauses a sold-out SKU while a request waits for it. The request must be
+// rejected as paused.
 func TestPauseTakesPrecedenceOverShortage(t *testing.T) {
 	runClusterWithLevels(t, 1, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, "hot", 0)
@@ -381,15 +385,15 @@ func TestPauseTakesPrecedenceOverShortage(t *testing.T) {
 		})
 		home.proposeAndWait(t, &allocator.SetPaused{SKU: "hot", Paused: true}, time.Minute)
 		if r := <-response; allocator.ResultCode(r.Result) != allocator.CodeSKUPaused {
-			t.Errorf("%v: %v", r.Outcome, allocator.ResultCode(r.Result))
+			t.Errorf("the queued request returned %v with code %v, want a rejection as paused",
+				r.Outcome, allocator.ResultCode(r.Result))
 		}
 	})
 }
 
-// TestRetryOfQueuedCommandIsNotRejected: a correction of the count and a late confirmation lack
-// units that another shard has, and are sent again while they wait for these. The first
-// attempt takes them. The second one finds none, and must not be told that nothing was
-// done.
+// TestRetryOfQueuedCommandIsNotRejected retries an adjustment and a late confirmation while they wait for units
+// from another shard. The first attempt takes the units. The second then finds none, and must get a replay instead
+// of a rejection.
 func TestRetryOfQueuedCommandIsNotRejected(t *testing.T) {
 	tests := map[string]func(t *testing.T, home *simShard, sku allocator.SKU) allocator.Command{
 		"adjustment": func(_ *testing.T, _ *simShard, sku allocator.SKU) allocator.Command {
@@ -401,7 +405,7 @@ func TestRetryOfQueuedCommandIsNotRejected(t *testing.T) {
 			res, _ := home.proposeAndWait(t, hold, time.Minute)
 			<-time.After(2 * time.Second)
 			if late, _ := home.proposeAndWait(t, &allocator.Extend{ID: res.Reservation.ID, TTL: 1}, time.Minute); late.Code != allocator.CodeReservationExpired {
-				t.Fatal(late.Code)
+				t.Fatalf("extending the reservation returned %v, want it to have expired", late.Code)
 			}
 			return &allocator.Confirm{ID: res.Reservation.ID}
 		},
@@ -423,7 +427,7 @@ func TestRetryOfQueuedCommandIsNotRejected(t *testing.T) {
 				}
 				for range 2 {
 					if r := <-responses; r.Outcome != shardrpc.Applied || allocator.ResultCode(r.Result) != allocator.CodeOK {
-						t.Errorf("%v: %v", r.Outcome, allocator.ResultCode(r.Result))
+						t.Errorf("an attempt returned %v with code %v, want success", r.Outcome, allocator.ResultCode(r.Result))
 					}
 				}
 			})
@@ -431,8 +435,8 @@ func TestRetryOfQueuedCommandIsNotRejected(t *testing.T) {
 	}
 }
 
-// TestPullForUnknownShardFails: a pull names a shard that the cluster does not have. The log refuses it; nothing
-// breaks before.
+// TestPullForUnknownShardFails sends a pull for a shard that the cluster does not have. The leader must not crash,
+// and the log must reject the transfer.
 func TestPullForUnknownShardFails(t *testing.T) {
 	runClusterWithLevels(t, 2, 1, func(t *testing.T, c *simCluster) {
 		sku := skuAnchoredAt(0, 2, "hot")
@@ -445,7 +449,7 @@ func TestPullForUnknownShardFails(t *testing.T) {
 			Claims: []shardrpc.Claim{{Units: 1}}, Final: true, Done: func(r shardrpc.Response) { response <- r },
 		})
 		if code := allocator.ResultCode((<-response).Result); code == allocator.CodeOK {
-			t.Error("units were sent to nobody")
+			t.Error("the transfer to a nonexistent shard succeeded, want a rejection")
 		}
 	})
 }

@@ -11,15 +11,17 @@ import (
 )
 
 const (
-	// allocationScanInterval is the pause between two looks at what is to go back to other SKUs.
+	// allocationScanInterval is the time between two scans for allocations that are due.
 	allocationScanInterval = time.Second
-	// moveTimeout bounds one move. What is not done is found again by the next look.
+	// moveTimeout limits one move or transfer. The next scan finds the units that were not moved.
 	moveTimeout = 250 * time.Millisecond
 )
 
-// allocationReturner has units go back to the SKUs from which they were put aside, when it is time. run is one goroutine.
+// allocationReturner ends temporary allocations. When an allocation is due, it moves the unsold units back to the
+// SKU that they came from.
 type allocationReturner struct{ *Stock }
 
+// run scans for due allocations until ctx ends.
 func (r *allocationReturner) run(ctx context.Context) {
 	tick := time.NewTicker(allocationScanInterval)
 	defer tick.Stop()
@@ -38,9 +40,12 @@ func (r *allocationReturner) run(ctx context.Context) {
 	}
 }
 
-// moveBack sends back what is here, and has other shards send theirs here for the next look. What buyers hold may come free
-// later; so it needs the word of all shards on what is not sold. That takes barriers, so it looks without them first: most often
-// buyers hold the rest.
+// moveBack moves this shard's units of a due allocation back to their source SKU. It also asks the other shards to
+// transfer their units here, where the next scan finds them.
+//
+// Reserved units may still be released, so the move needs the unsold total from a linearizable read of all shards.
+// Such a read costs barriers. A cheaper read comes first, because usually all remaining units are reserved and
+// there is nothing to do.
 func (r *allocationReturner) moveBack(ctx context.Context, due *allocator.Loan) {
 	ctx, cancel := context.WithTimeout(ctx, slowReadTimeout)
 	defer cancel()
@@ -56,26 +61,43 @@ func (r *allocationReturner) moveBack(ctx context.Context, due *allocator.Loan) 
 	}
 }
 
-// planMoveBack finds out what can be done about a loan: here, if back is not nil, and by other shards.
-func (r *allocationReturner) planMoveBack(ctx context.Context, due *allocator.Loan, strong bool) (move *allocator.MoveStock, transfers []*shardrpc.Proposal) {
-	target, source := r.Cluster.Buckets(ctx, due.SKU, strong), r.Cluster.Buckets(ctx, due.Home, strong)
+// planMoveBack reads both SKUs of an allocation from all shards. It returns the move to apply in this shard, and the
+// transfers that bring other shards' units here. The move is nil if it would have no effect. Both results are nil if
+// the read is incomplete or inconsistent.
+func (r *allocationReturner) planMoveBack(
+	ctx context.Context, due *allocator.Loan, strong bool,
+) (move *allocator.MoveStock, transfers []*shardrpc.Proposal) {
+	target := r.Cluster.Buckets(ctx, due.SKU, strong)
+	source := r.Cluster.Buckets(ctx, due.Home, strong)
 	if len(target.Missing)+len(source.Missing) > 0 || !target.Cut.Consistent() {
 		return nil, nil
 	}
-	move = &allocator.MoveStock{SKU: due.SKU, To: due.Home, Quantity: 1, BackAt: due.At, Back: true, Policy: allocator.Policy{Deleted: true}}
+	move = &allocator.MoveStock{
+		SKU:      due.SKU,
+		To:       due.Home,
+		Quantity: 1,
+		BackAt:   due.At,
+		Back:     true,
+		Policy:   allocator.Policy{Deleted: true}, // unless the source SKU is found below
+	}
 	for i := range source.Cut {
 		if b := &source.Cut[i]; b.Known && b.Anchor && !b.Policy.Composed {
 			move.Policy = b.Policy
 		}
 	}
 	local := target.Cut.Of(r.Shard)
-	move.Left = allocator.Left{SKU: due.SKU, Units: min(due.Units, max(0, target.Cut.Units()+target.Cut.Reserved()-local.Short))}
+	unsold := max(0, target.Cut.Units()+target.Cut.Reserved()-local.Short)
+	move.Left = allocator.Left{SKU: due.SKU, Units: min(due.Units, unsold)}
 	for i := range target.Cut {
 		if b := &target.Cut[i]; b != local && b.Available > b.Short {
 			out := allocator.TransferOut{SKU: due.SKU, To: r.Shard, Quantity: min(b.Available, due.Units, allocator.MaxQuantity)}
 			transfers = append(transfers, &shardrpc.Proposal{
-				Shard: b.Shard, Command: out.AppendTo(nil), Deadline: time.Now().Add(moveTimeout), Final: true, Once: true,
-				Done: func(shardrpc.Response) {},
+				Shard:    b.Shard,
+				Command:  out.AppendTo(nil),
+				Deadline: time.Now().Add(moveTimeout),
+				Final:    true,
+				Once:     true,
+				Done:     func(shardrpc.Response) {},
 			})
 		}
 	}

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// returnScanInterval is the time between two scans of returnScanBuckets buckets. A million take two minutes.
+	// returnScanInterval is the time between two scans of returnScanBuckets buckets. At this rate, scanning a
+	// million buckets takes about two minutes.
 	returnScanInterval = 100 * time.Millisecond
 	returnScanBuckets  = 1024
 	// returnTimeout limits a transfer to the anchor. A later scan finds the units that were not sent.
@@ -39,7 +40,7 @@ func (r *anchorReturner) run(ctx context.Context) {
 	}
 }
 
-// scan returns the unclaimed units that it finds in the next buckets.
+// scan checks the next buckets, and transfers the units that no queued request claims to their anchor.
 func (r *anchorReturner) scan() {
 	if r.Selling() == 1 {
 		return

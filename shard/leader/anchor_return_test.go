@@ -55,8 +55,8 @@ func TestUnusedUnitsOfSKUWithBackorderLimitGoBack(t *testing.T) {
 	})
 }
 
-// A request that waits for more units than exist must not keep the ones it pulled. The anchor would take the SKU for
-// sold out, and set the next restock aside for the waitlist.
+// A request that waits for more units than exist must not keep the ones it pulled. The anchor would consider the
+// SKU sold out, and keep the next restock for the waitlist.
 func TestWaitingRequestKeepsNoUnitsFromAnchor(t *testing.T) {
 	runClusterWithLevels(t, 3, 1, func(t *testing.T, c *simCluster) {
 		sku := createWithBackorders(t, c, 1, 0)

@@ -11,16 +11,25 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// Collector reports what the shards that a node leads hold. Only leaders report, so that a sum over
-// all nodes counts every unit once.
+// Collector exports the stock and reservation metrics of the shards that a node leads. Only leaders report, so a
+// sum over all nodes counts every unit once.
 type Collector struct {
 	frontends func() []*Stock
 
-	units, liveReservations, records, stateBytes, outboxMessages, expiryLag    *prometheus.Desc
-	endedReservations, lateConfirms, transfers, transferredUnits, watchedUnits *prometheus.Desc
+	units             *prometheus.Desc
+	liveReservations  *prometheus.Desc
+	records           *prometheus.Desc
+	stateBytes        *prometheus.Desc
+	outboxMessages    *prometheus.Desc
+	expiryLag         *prometheus.Desc
+	endedReservations *prometheus.Desc
+	lateConfirms      *prometheus.Desc
+	transfers         *prometheus.Desc
+	transferredUnits  *prometheus.Desc
+	watchedUnits      *prometheus.Desc
 }
 
-// NewCollector makes the collector of a node that has these stocks at the time.
+// NewCollector creates a node's Collector. Each scrape calls frontends for the node's current replicas.
 func NewCollector(frontends func() []*Stock) *Collector {
 	plain := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("stockade_"+name, help, append([]string{"shard"}, labels...), nil)
@@ -47,18 +56,19 @@ func NewCollector(frontends func() []*Stock) *Collector {
 }
 
 const (
-	// maxWatchedSKUs bounds the SKUs that have series of their own; the first by name have them.
+	// maxWatchedSKUs limits the SKUs that get their own time series. The first SKUs by name are chosen.
 	maxWatchedSKUs = 50
 
-	// maxScannedWatchedSKUs bounds the SKUs of a shard that are looked at for that, so that a scrape takes no
-	// time however many are marked.
+	// maxScannedWatchedSKUs limits the watched SKUs that a scrape reads from one shard, so that a scrape stays fast
+	// however many SKUs are watched.
 	maxScannedWatchedSKUs = 1000
 )
 
 // Describe implements prometheus.Collector.
 func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		c.units, c.liveReservations, c.records, c.stateBytes, c.outboxMessages, c.expiryLag, c.endedReservations, c.lateConfirms, c.transfers, c.transferredUnits, c.watchedUnits,
+		c.units, c.liveReservations, c.records, c.stateBytes, c.outboxMessages, c.expiryLag,
+		c.endedReservations, c.lateConfirms, c.transfers, c.transferredUnits, c.watchedUnits,
 	} {
 		ch <- d
 	}
@@ -98,7 +108,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// collectShard reports what one shard holds.
+// collectShard sends the metrics of one shard to ch.
 func (c *Collector) collectShard(ch chan<- prometheus.Metric, shard string, st *allocator.Stats) {
 	emit := func(d *prometheus.Desc, t prometheus.ValueType, v float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, t, v, append([]string{shard}, labels...)...)

@@ -10,19 +10,19 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// maxTrackedSKUs bounds the SKUs that are remembered to have a bucket here: 10 MB with the longest names.
-// Beyond it the memory starts anew, at the price of a look at the state for each.
+// maxTrackedSKUs limits a demandTracker to 10 MB with the longest names. A full tracker is cleared, which costs one
+// read of the state per SKU to fill it again.
 const maxTrackedSKUs = 65_536
 
-// minActiveRate is the rate, in units a second, from which on a SKU counts as asked for lately: one that sold
-// some a second is forgotten after half a minute.
+// minActiveRate is the demand, in units per second, at which a SKU counts as recently requested. A SKU that sold a
+// few units per second falls below it within half a minute after the last request.
 const minActiveRate = 0.1
 
 // minHotRate is the demand, in units per second, at which a SKU counts as selling quickly.
 const minHotRate = 10
 
-// demandTracker counts the units that are asked for here, whether they can be served or not, of each SKU that
-// has a bucket here. It is safe for concurrent use.
+// demandTracker counts the units requested from this shard, whether or not the requests succeed. It tracks only
+// SKUs that have a bucket in this shard. It is safe for concurrent use.
 type demandTracker struct {
 	startedAt time.Time
 
@@ -30,14 +30,16 @@ type demandTracker struct {
 	skus map[allocator.SKU]*skuDemand
 }
 
-// skuDemand counts the units of one SKU. Counting costs one addition.
+// skuDemand counts the requested units of one SKU. Counting a request costs one atomic addition, because the meter
+// is only updated when the rate is read.
 type skuDemand struct {
 	requestedUnits atomic.Int64
-	lowStock       atomic.Bool // there were few here lately: who asks for some is looked at before the log
+	// The bucket recently had few units, so admission predicts the outcome of requests before proposing them.
+	lowStock atomic.Bool
 
 	mu           sync.Mutex
 	meter        rateMeter
-	meteredUnits int64 // the part of units that the meter has
+	meteredUnits int64 // the part of requestedUnits that the meter has counted
 	// meteredAt is when the meter was last brought up to date, or when counting began.
 	meteredAt allocator.Millis
 }
@@ -46,8 +48,8 @@ func newDemandTracker() *demandTracker {
 	return &demandTracker{startedAt: time.Now(), skus: make(map[allocator.SKU]*skuDemand)}
 }
 
-// countRequest counts what a reservation asks for. False: one of its SKUs is not remembered to have a bucket
-// with many units here.
+// countRequest counts the units of a reservation. It returns true if every SKU of the reservation is known to have
+// a bucket with plenty of units in this shard.
 func (d *demandTracker) countRequest(preview *ledger.Preview) (allWellStocked bool) {
 	allWellStocked = true
 	for sku, units := range preview.SKUs() {
@@ -66,10 +68,11 @@ func (d *demandTracker) lookup(sku allocator.SKU) *skuDemand {
 	return d.skus[sku]
 }
 
-// lowStockUnits are so few that the next reservations may find none.
+// lowStockUnits is the level below which the next reservations may find a bucket empty.
 const lowStockUnits = 32
 
-// recordBucket remembers that a SKU has a bucket here, and about how many units are in it. Buckets never go.
+// recordBucket records that a SKU has a bucket in this shard, and whether its stock is low. Buckets are never
+// deleted, so the SKU needs no later check.
 func (d *demandTracker) recordBucket(sku allocator.SKU, available allocator.Quantity) {
 	counter := d.lookup(sku)
 	if counter == nil {
@@ -79,14 +82,14 @@ func (d *demandTracker) recordBucket(sku allocator.SKU, available allocator.Quan
 			clear(d.skus)
 		}
 		counter = &skuDemand{meteredAt: allocator.Millis(time.Since(d.startedAt).Milliseconds())}
-		d.skus[allocator.SKU(strings.Clone(string(sku)))] = counter // it points into a command
+		d.skus[allocator.SKU(strings.Clone(string(sku)))] = counter // The SKU's name points into a command buffer.
 	}
 	if low := available < lowStockUnits; counter.lowStock.Load() != low {
 		counter.lowStock.Store(low)
 	}
 }
 
-// rate is how many units of a SKU a second were asked for lately.
+// rate returns the recent demand for a SKU, in units per second.
 func (d *demandTracker) rate(sku allocator.SKU) float64 {
 	if counter := d.lookup(sku); counter != nil {
 		return counter.rate(time.Since(d.startedAt))
@@ -94,7 +97,7 @@ func (d *demandTracker) rate(sku allocator.SKU) float64 {
 	return 0
 }
 
-// requestedUnits is how many units of a SKU were asked for.
+// requestedUnits returns the total units of a SKU that were requested since tracking began.
 func (d *demandTracker) requestedUnits(sku allocator.SKU) int64 {
 	if counter := d.lookup(sku); counter != nil {
 		return counter.requestedUnits.Load()
@@ -108,7 +111,7 @@ func (d *demandTracker) sellsQuickly(sku allocator.SKU) bool {
 	return d.rate(sku) >= minHotRate && d.requestedUnits(sku) >= minHotRate
 }
 
-// activeSKUs lists the SKUs that were asked for lately.
+// activeSKUs returns the SKUs that were requested recently.
 func (d *demandTracker) activeSKUs() (skus []allocator.SKU) {
 	now := time.Since(d.startedAt)
 	d.mu.RLock()
@@ -121,7 +124,8 @@ func (d *demandTracker) activeSKUs() (skus []allocator.SKU) {
 	return skus
 }
 
-// rate is how many units a second were asked for lately, at a time since the demand began.
+// rate updates the meter and returns the recent demand in units per second. now is the time since the tracker
+// started.
 func (s *skuDemand) rate(now time.Duration) float64 {
 	at := allocator.Millis(now.Milliseconds())
 	s.mu.Lock()

@@ -8,7 +8,6 @@ import (
 	"stockade/allocator"
 )
 
-// TestSingleOrderDoesNotMakeSKUHot: a SKU of a catalogue is not hot because somebody has just ordered one.
 func TestSingleOrderDoesNotMakeSKUHot(t *testing.T) {
 	d := newDemandTracker()
 	for sku, units := range map[allocator.SKU]int64{"book": 1, "console": 50} {
@@ -19,28 +18,28 @@ func TestSingleOrderDoesNotMakeSKUHot(t *testing.T) {
 		t.Errorf("expected only the console to sell quickly, got book %v, console %v", book, console)
 	}
 	if busy := d.activeSKUs(); len(busy) != 2 {
-		t.Errorf("busy are %v", busy)
+		t.Errorf("activeSKUs returned %v, want both SKUs", busy)
 	}
 }
 
 func TestRateMeter(t *testing.T) {
 	var m rateMeter
 	if r := m.rate(5); r != 0 {
-		t.Errorf("a meter that has seen nothing says %v", r)
+		t.Errorf("the rate of a new meter is %v, want 0", r)
 	}
 	const start = allocator.Millis(1_700_000_000_000)
 	for now := start; now < start+5000; now++ {
 		m.add(20, now)
 		if age := now - start; age >= 2*minMeterAgeMillis && math.Abs(m.rate(now)-20_000) > 200 {
-			t.Fatalf("after %d ms of 20,000 units/s it says %v", age, m.rate(now))
+			t.Fatalf("after %d ms of 20,000 units/s the rate is %v, want 20,000 within 200", age, m.rate(now))
 		}
 	}
 	if r := m.rate(start + 5000 + 3*meterTimeConstantMillis); r > 20_000*0.06 {
-		t.Errorf("three time constants after the last it says %v", r)
+		t.Errorf("three time constants after the last add, the rate is %v, want at most 1200", r)
 	}
 	m.add(1, start) // a clock that ran backwards
 	if r := m.rate(start); math.IsNaN(r) || r < 0 {
-		t.Errorf("it says %v", r)
+		t.Errorf("after the clock went back, the rate is %v, want a non-negative number", r)
 	}
 }
 

@@ -34,7 +34,7 @@ const (
 // distributor sends the stock of SKUs that are likely to sell from their anchor to the other active shards. The
 // transfers of a batch share log entries and messages, so they cost far less than the pulls that they replace.
 //
-// The note methods are safe for concurrent use and do not block.
+// onCommandResponse and onGrant are safe for concurrent use and do not block.
 type distributor struct {
 	*Stock
 	queues *waitQueues
@@ -146,7 +146,8 @@ func (d *distributor) planTransfers(skus []allocator.SKU, levels []shardrpc.Gath
 	return transfers
 }
 
-// proposeTransfers proposes transfers and waits for their outcomes, so that the next plan includes them. It does not retry.
+// proposeTransfers proposes transfers and waits for their outcomes, so that the next plan includes them. It does
+// not retry.
 func (d *distributor) proposeTransfers(ctx context.Context, transfers []allocator.TransferOut) {
 	if ctx.Err() != nil {
 		return

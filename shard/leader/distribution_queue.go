@@ -20,7 +20,7 @@ const (
 // distributionQueue holds the SKUs that are waiting to be distributed, each once and oldest first. It is safe for
 // concurrent use.
 type distributionQueue struct {
-	nonEmpty chan struct{}    // signals that the queue is no longer empty
+	nonEmpty chan struct{}    // signals that the first SKU was added to an empty queue
 	pending  prometheus.Gauge // The caller of takeDue subtracts the SKUs that it has finished.
 
 	mu      sync.Mutex // guards the following fields

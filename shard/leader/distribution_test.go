@@ -250,7 +250,7 @@ func TestCorrectionsOfDistributedStock(t *testing.T) {
 					t.Errorf("expected 2 available units, got %d, and %d in transit", available, inTransit)
 				}
 				if balance := c.balance(t, sku); !balance.Balanced {
-					t.Errorf("expected balanced books, got %v", balance.Problems)
+					t.Errorf("expected balanced stock, got %v", balance.Problems)
 				}
 			})
 		})

@@ -1,20 +1,20 @@
-// Package leader is what a shard's leader does for units beside committing commands, so that the
-// buckets of a SKU behave as one stock.
+// Package leader implements the work of a shard's leader that makes the buckets of a SKU behave as one stock.
 //
-// Proposals come in through a Stock, which every replica has; it works while the replica leads.
+// Every replica has a Frontend, through which proposals enter the shard. While the replica leads, the Frontend:
 //
-//   - attempts of the same reservation share one answer (stock.go);
-//   - before the log, a reservation is refused, or let wait, when the outcome is clear already
-//     (admission.go). Whether a SKU without a bucket here exists its anchor tells (anchors.go);
-//   - who comes up short waits in line (lines.go) while units are pulled from other shards
-//     (puller.go);
-//   - the stock of SKUs that are likely to sell is distributed to the other shards (distribution.go);
-//   - unused units of SKUs that keep their stock at the anchor go back there (anchor_return.go);
-//   - what is to go to other shards is delivered until they have it (courier.go);
-//   - events tell when a SKU runs low, runs out, and is back (supply.go);
-//   - what was put aside for another SKU goes back when it is time (loans.go).
+//   - gives concurrent attempts of one reservation the same response (frontend.go);
+//   - rejects or queues a reservation without a log entry if its outcome is already clear (admission.go);
+//   - asks anchors whether SKUs that have no bucket in this shard exist (existence.go);
+//   - queues requests that lack units (waitqueues.go), and pulls units for them from other shards (puller.go);
+//   - distributes the stock of SKUs that are likely to sell to the other shards (distribution.go);
+//   - returns unused units of SKUs that keep their stock at the anchor (anchor_return.go);
+//   - delivers the shard's outbox to the other shards (outbox_sender.go);
+//   - records when a SKU runs low, sells out or is back in stock (stock_alerts.go);
+//   - moves the units of a temporary allocation back when it is due (allocation_return.go).
 //
-// The packages below decide, and are pure: line about requests and how many units move for them, delivery about what to send
-// again. This one does it. Nothing here sells anything: the log decides every sale. DESIGN.md says when a request may be refused,
-// and what a refusal settles.
+// The decisions are made by two pure subpackages. Package waitqueue schedules queued requests and sizes transfers.
+// Package outbox decides which messages to send and when to retry. This package performs their I/O.
+//
+// Nothing in this package sells units: only an applied log entry does. DESIGN.md explains when a request may be
+// rejected, and what a rejection guarantees.
 package leader

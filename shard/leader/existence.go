@@ -14,56 +14,58 @@ import (
 )
 
 const (
-	// maxAbsentSKUs bounds the SKUs that are remembered not to exist: 10 MB with the longest names.
-	// Beyond it the memory starts anew.
+	// maxAbsentSKUs limits the cache of nonexistent SKUs to 10 MB with the longest names. A full cache is cleared.
 	maxAbsentSKUs = 65_536
-	// absentCacheTTL is for how long they are: a SKU that was just created is at worst unknown here for
-	// that long, unless a transfer opens its bucket before.
+	// absentCacheTTL is how long a SKU is cached as nonexistent. A newly created SKU can be reported as not found
+	// for this long, unless a transfer opens its bucket in this shard earlier.
 	absentCacheTTL = time.Second
-	// maxExistenceWaiters bounds the requests that wait for an anchor's answer.
+	// maxExistenceWaiters limits the requests that wait for a response from an anchor.
 	maxExistenceWaiters = 16_384
-	// minExistenceInterval is the least time between two questions to an anchor. Who asks for one SKU now and
-	// then does not notice. In a flood of made-up SKUs a question is for many, and who sends one
-	// request after the other is slowed down.
+	// minExistenceInterval is the minimum time between two requests to one anchor. An occasional check is not
+	// delayed. During a flood of nonexistent SKUs, the interval makes each request cover many SKUs, and slows down
+	// clients that send one request after another.
 	minExistenceInterval = 50 * time.Millisecond
-	// absentSKUsPerSecond is how many SKUs that do not exist a shard asks about in a second, after a first
-	// absentSKUBurst. Beyond it requests wait, so that a flood of made-up SKUs takes a bounded part of
-	// the machine. SKUs that exist don't count.
+	// absentSKUsPerSecond limits how many nonexistent SKUs a shard checks per second, after an initial burst of
+	// absentSKUBurst. Further checks wait, so that a flood of nonexistent SKUs uses a bounded share of the machine.
+	// SKUs that exist do not count.
 	absentSKUsPerSecond = 1000
 	absentSKUBurst      = shardrpc.MaxSKUsPerRequest
-	// existenceTimeout bounds one question to an anchor.
+	// existenceTimeout limits one request to an anchor.
 	existenceTimeout = 250 * time.Millisecond
 )
 
-// existenceResult is what was found out about a SKU.
+// existenceResult is the outcome of checking whether a SKU exists.
 type existenceResult uint8
 
 const (
-	skuExists           existenceResult = iota + 1 // or its anchor can't be asked: the pull that follows tells what is wrong
-	skuAbsent                                      // there is no such SKU
-	existenceTimedOut                              // the anchor has not answered in time
-	existenceOverloaded                            // too many requests wait for answers
+	// skuExists means that the SKU exists, or that the request to its anchor failed. In the second case, the pull
+	// that follows reports the failure.
+	skuExists           existenceResult = iota + 1
+	skuAbsent                           // The SKU does not exist.
+	existenceTimedOut                   // The anchor did not respond before the deadline.
+	existenceOverloaded                 // Too many requests are waiting for anchors.
 )
 
-// existenceChecker finds out, without a log entry, whether SKUs that have no bucket here exist at all:
-// a SKU's anchor knows, and is asked about many at a time.
+// existenceChecker finds out whether SKUs that have no bucket in this shard exist, without writing a log entry. It
+// asks the anchors of the SKUs in batches.
 //
-// One goroutine per anchor asks while somebody waits for its word; it ends soon after ctx. All
+// It runs one goroutine per anchor while requests wait for that anchor. The goroutines end soon after ctx does. All
 // methods are safe for concurrent use and do not block.
 type existenceChecker struct {
 	ctx           context.Context
 	anchorShards  int
 	cluster       Cluster
-	absentLimiter *rate.Limiter // of SKUs that do not exist
+	absentLimiter *rate.Limiter // limits the rate of checks for nonexistent SKUs
 
-	mu            sync.Mutex                  // guards what follows
-	absentUntil   map[allocator.SKU]time.Time // until when it is believed
+	mu          sync.Mutex                  // guards the following fields
+	absentUntil map[allocator.SKU]time.Time // when the cache entry of a nonexistent SKU expires
+	// waiters holds the pending checks by anchor and SKU. An anchor has an entry while its goroutine runs.
 	waiters       map[allocator.ShardID]map[allocator.SKU][]*existenceWaiter
-	nextRequestAt map[allocator.ShardID]time.Time // no question before that
+	nextRequestAt map[allocator.ShardID]time.Time // the earliest time for the next request to each anchor
 	waiterCount   int
 }
 
-// existenceWaiter waits for an anchor's answer.
+// existenceWaiter is one pending check. Either the anchor's response or the timeout calls done, whichever is first.
 type existenceWaiter struct {
 	once    sync.Once
 	timeout *time.Timer
@@ -72,29 +74,33 @@ type existenceWaiter struct {
 
 func newExistenceChecker(ctx context.Context, shards int, cluster Cluster) *existenceChecker {
 	return &existenceChecker{
-		ctx: ctx, anchorShards: shards, cluster: cluster, absentLimiter: rate.NewLimiter(absentSKUsPerSecond, absentSKUBurst),
+		ctx:           ctx,
+		anchorShards:  shards,
+		cluster:       cluster,
+		absentLimiter: rate.NewLimiter(absentSKUsPerSecond, absentSKUBurst),
 		absentUntil:   make(map[allocator.SKU]time.Time),
 		waiters:       make(map[allocator.ShardID]map[allocator.SKU][]*existenceWaiter),
 		nextRequestAt: make(map[allocator.ShardID]time.Time),
 	}
 }
 
-// shouldCheckFirst reports whether to ask a SKU's anchor before anything else is done about the SKU: it is known to be absent,
-// or so many absent ones were asked for lately that any new one may be.
+// shouldCheckFirst reports whether a SKU's existence should be checked before a request for it is queued. That is
+// the case if the SKU is cached as nonexistent, or if many nonexistent SKUs were requested recently.
 func (c *existenceChecker) shouldCheckFirst(sku allocator.SKU) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return time.Now().Before(c.absentUntil[sku]) || c.absentLimiter.Tokens() < absentSKUBurst/2
 }
 
-// check finds out whether a SKU exists, and calls done once, at the deadline at the latest.
+// check finds out whether a SKU exists. It calls done exactly once, no later than the deadline.
 func (c *existenceChecker) check(sku allocator.SKU, deadline time.Time, done func(existenceResult)) {
 	if result := c.addWaiter(sku, deadline, done); result != 0 {
 		done(result)
 	}
 }
 
-// addWaiter has somebody wait, or gives the answer.
+// addWaiter registers done for the anchor's response and returns 0. If the result is already known, or too many
+// checks are pending, it returns the result instead and does not call done.
 func (c *existenceChecker) addWaiter(sku allocator.SKU, deadline time.Time, done func(existenceResult)) existenceResult {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -116,7 +122,7 @@ func (c *existenceChecker) addWaiter(sku allocator.SKU, deadline time.Time, done
 	return 0
 }
 
-// queryAnchor asks one anchor until nobody waits for it any more.
+// queryAnchor sends batches of checks to one anchor until none are pending.
 func (c *existenceChecker) queryAnchor(anchor allocator.ShardID) {
 	for {
 		c.waitForNextRequest(anchor)
@@ -148,7 +154,8 @@ func (c *existenceChecker) notifyWaiters(waiters []*existenceWaiter, e existence
 	}
 }
 
-// recordAbsent remembers SKUs that do not exist, and puts the next question to their anchor off for them.
+// recordAbsent caches the SKUs that do not exist. If they exceed the rate limit, it delays the next request to
+// their anchor.
 func (c *existenceChecker) recordAbsent(anchor allocator.ShardID, skus []allocator.SKU, exist []bool) {
 	now := time.Now()
 	c.mu.Lock()
@@ -158,17 +165,19 @@ func (c *existenceChecker) recordAbsent(anchor allocator.ShardID, skus []allocat
 		if exist[i] {
 			continue
 		}
-		if absentCount++; len(c.absentUntil) >= maxAbsentSKUs {
+		absentCount++
+		if len(c.absentUntil) >= maxAbsentSKUs {
 			clear(c.absentUntil)
 		}
 		c.absentUntil[sku] = now.Add(absentCacheTTL)
 	}
-	if wait := c.absentLimiter.ReserveN(now, absentCount).DelayFrom(now); now.Add(wait).After(c.nextRequestAt[anchor]) {
-		c.nextRequestAt[anchor] = now.Add(wait)
+	allowedAt := now.Add(c.absentLimiter.ReserveN(now, absentCount).DelayFrom(now))
+	if allowedAt.After(c.nextRequestAt[anchor]) {
+		c.nextRequestAt[anchor] = allowedAt
 	}
 }
 
-// waitForNextRequest waits until the next question to an anchor may be asked, which by then is about more SKUs.
+// waitForNextRequest blocks until the next request to an anchor is allowed. More checks accumulate in the meantime.
 func (c *existenceChecker) waitForNextRequest(anchor allocator.ShardID) {
 	c.mu.Lock()
 	wait := time.Until(c.nextRequestAt[anchor])
@@ -184,8 +193,8 @@ func (c *existenceChecker) waitForNextRequest(anchor allocator.ShardID) {
 	}
 }
 
-// takeBatch gives those who wait for an anchor's answer, as many as fit into one question. When nobody waits it notes
-// that the anchor is not asked any more.
+// takeBatch removes and returns as many pending checks for an anchor as fit into one request. If none are pending,
+// it returns nil, and the anchor's goroutine must exit.
 func (c *existenceChecker) takeBatch(anchor allocator.ShardID) map[allocator.SKU][]*existenceWaiter {
 	c.mu.Lock()
 	defer c.mu.Unlock()

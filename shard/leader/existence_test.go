@@ -15,7 +15,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// TestNonexistentSKUsCostNoLogEntry floods one shard with SKUs that nobody has.
+// TestNonexistentSKUsCostNoLogEntry floods one shard with requests for SKUs that do not exist.
 func TestNonexistentSKUsCostNoLogEntry(t *testing.T) {
 	runCluster(t, 4, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, "real", 40)
@@ -28,34 +28,34 @@ func TestNonexistentSKUsCostNoLogEntry(t *testing.T) {
 				sku := allocator.SKU(fmt.Sprintf("made-up-%d", i))
 				res, r := home.proposeAndWait(t, newReserve(i, sku, 1), time.Minute)
 				if r.Outcome != shardrpc.Applied || res.Code != allocator.CodeSKUNotFound || res.SKU != sku {
-					t.Errorf("%s: %v %v", sku, r, res)
+					t.Errorf("a request for %s returned %v with result %v, want SKU not found", sku, r, res)
 				}
 			})
 		}
 		wg.Wait()
 		if after := c.appliedCommands(); after != before {
-			t.Errorf("%d log entries for SKUs that do not exist", after-before)
+			t.Errorf("nonexistent SKUs took %d log entries, want 0", after-before)
 		}
 		if res, _ := home.proposeAndWait(t, newReserve(9999, "real", 1), time.Minute); res.Code != allocator.CodeOK {
-			t.Errorf("the real one: %v", res.Code)
+			t.Errorf("a request for an existing SKU returned %v, want success", res.Code)
 		}
 	})
 }
 
-// TestUnreachableAnchorIsNamed: whether the SKU exists can't be known, so
-// the answer is neither a sale nor a refusal.
+// TestUnreachableAnchorIsNamed checks that a request is neither served nor rejected if the leader cannot find out
+// whether its SKU exists.
 func TestUnreachableAnchorIsNamed(t *testing.T) {
 	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
 		anchor := allocator.Anchor("far", 2)
 		c.shards[anchor].setDown(true)
 		_, r := c.shards[1-anchor].proposeAndWait(t, newReserve(1, "far", 1), 2*time.Second)
 		if r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonStockUnreachable || r.Shard != anchor {
-			t.Errorf("%+v", r)
+			t.Errorf("the request returned %+v, want not applied because shard %d is unreachable", r, anchor)
 		}
 	})
 }
 
-// blockingAnchors answers when it is let, and notes what it was asked.
+// blockingAnchors records each existence request, and replies that no SKU exists once the test releases it.
 type blockingAnchors struct {
 	Cluster
 	release  chan struct{}
@@ -77,9 +77,8 @@ func (a *blockingAnchors) requestCount() int {
 	return len(a.requests)
 }
 
-// TestExistenceChecksAreBatched: one question is under way, and who comes
-// meanwhile shares the next; what is known to be absent is not asked for again
-// for a second; and the number of those who wait is bounded.
+// TestExistenceChecksAreBatched checks that only one request to an anchor is in flight, and that checks that arrive
+// in the meantime share the next one. It also checks the cache of nonexistent SKUs and the limit on pending checks.
 func TestExistenceChecksAreBatched(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		a := &blockingAnchors{release: make(chan struct{})}
@@ -93,42 +92,44 @@ func TestExistenceChecksAreBatched(t *testing.T) {
 				case existenceOverloaded:
 					rejected++
 				default:
-					t.Errorf("%s: %d", sku, e)
+					t.Errorf("the check of %s returned %d, want absent or overloaded", sku, e)
 				}
 			})
 		}
-		ask("first") // asked at once
+		ask("first") // This check is sent at once.
 		synctest.Wait()
 		for i := range 999 {
 			ask(allocator.SKU(fmt.Sprint("sku-", i)))
 		}
-		ask("sku-0") // twice the same
+		ask("sku-0") // a duplicate
 		a.release <- struct{}{}
 		a.release <- struct{}{}
 		synctest.Wait()
 		if responses != 1001 || a.requestCount() != 2 || len(a.requests[1]) != 999 {
-			t.Errorf("%d answers, %d questions", responses, a.requestCount())
+			t.Errorf("got %d results from %d requests, want 1001 from 2 with 999 SKUs in the second", responses, a.requestCount())
 		}
 		ask("sku-7")
-		if synctest.Wait(); responses != 1002 || a.requestCount() != 2 {
-			t.Errorf("it was asked again: %d answers, %d questions", responses, a.requestCount())
+		synctest.Wait()
+		if responses != 1002 || a.requestCount() != 2 {
+			t.Errorf("after checking a cached SKU, got %d results from %d requests, want 1002 from 2", responses, a.requestCount())
 		}
 		<-time.After(absentCacheTTL)
 		ask("sku-7")
-		if <-time.After(2 * minExistenceInterval); a.requestCount() != 3 {
-			t.Error("it was not asked again after a second")
+		<-time.After(2 * minExistenceInterval)
+		if a.requestCount() != 3 {
+			t.Errorf("after the cache entry expired, got %d requests, want 3", a.requestCount())
 		}
 		for i := range maxExistenceWaiters + 10 {
 			ask(allocator.SKU(fmt.Sprint("more-", i)))
 		}
 		if rejected != 10 {
-			t.Errorf("%d are refused, not 10", rejected)
+			t.Errorf("%d checks were rejected as overload, want 10", rejected)
 		}
 		close(a.release)
 	})
 }
 
-// unresponsiveAnchors never answer.
+// unresponsiveAnchors never replies to existence requests.
 type unresponsiveAnchors struct{ Cluster }
 
 func (unresponsiveAnchors) Exist(ctx context.Context, r shardrpc.ExistRequest) ([]bool, error) {
@@ -136,8 +137,8 @@ func (unresponsiveAnchors) Exist(ctx context.Context, r shardrpc.ExistRequest) (
 	return nil, &shardrpc.UnavailableError{Shard: r.Shard}
 }
 
-// TestUnresponsiveAnchorIsNamedByTheDeadline: an anchor does not answer, and many wait for it.
-// Each is told in its own time, and that nothing was done.
+// TestUnresponsiveAnchorIsNamedByTheDeadline lets many requests wait for an anchor that does not respond. Each must
+// be reported as not applied by its own deadline.
 func TestUnresponsiveAnchorIsNamedByTheDeadline(t *testing.T) {
 	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
 		anchor := allocator.Anchor("far", 2)
@@ -149,10 +150,10 @@ func TestUnresponsiveAnchorIsNamedByTheDeadline(t *testing.T) {
 			wg.Go(func() {
 				_, r := home.proposeAndWait(t, newReserve(n, sku, 1), timeout)
 				if r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonStockUnreachable || r.Shard != anchor {
-					t.Errorf("%s: %+v", sku, r)
+					t.Errorf("the request for %s returned %+v, want not applied because shard %d is unreachable", sku, r, anchor)
 				}
 				if took := time.Since(began); took > timeout {
-					t.Errorf("%s: after %v of %v", sku, took, timeout)
+					t.Errorf("the request for %s took %v, want at most %v", sku, took, timeout)
 				}
 			})
 		}
@@ -166,7 +167,7 @@ func TestUnresponsiveAnchorIsNamedByTheDeadline(t *testing.T) {
 	}, func(_ *simShard, cfg *Config) { cfg.Cluster = unresponsiveAnchors{cfg.Cluster} })
 }
 
-// constantAnchors says the same of every SKU.
+// constantAnchors gives the same reply for every SKU.
 type constantAnchors struct {
 	Cluster
 	exist bool
@@ -176,8 +177,8 @@ func (a constantAnchors) Exist(_ context.Context, r shardrpc.ExistRequest) ([]bo
 	return slices.Repeat([]bool{a.exist}, len(r.SKUs)), nil
 }
 
-// TestChecksOfAbsentSKUsAreRateLimited asks for 6,000 SKUs at once. Those that don't exist are
-// answered at a bounded rate, those that do as fast as questions go.
+// TestChecksOfAbsentSKUsAreRateLimited checks 6,000 SKUs at once. The rate limit must apply to nonexistent SKUs
+// only.
 func TestChecksOfAbsentSKUsAreRateLimited(t *testing.T) {
 	for exist, limit := range map[bool]int{false: absentSKUBurst + 2*absentSKUsPerSecond, true: 6000} {
 		simtime.Test(t, func(t *testing.T) {
@@ -188,11 +189,12 @@ func TestChecksOfAbsentSKUsAreRateLimited(t *testing.T) {
 			}
 			<-time.After(time.Second)
 			if n := int(responses.Load()); n > limit || exist && n != 6000 || n < absentSKUBurst {
-				t.Errorf("exist %v: %d answers in a second", exist, n)
+				t.Errorf("exist=%v: got %d results in the first second, want %d to %d, and all for existing SKUs",
+					exist, n, absentSKUBurst, limit)
 			}
 			<-time.After(6 * time.Second)
 			if n := responses.Load(); n != 6000 {
-				t.Errorf("exist %v: %d answers in the end", exist, n)
+				t.Errorf("exist=%v: got %d results in total, want 6000", exist, n)
 			}
 		})
 	}

@@ -18,90 +18,99 @@ import (
 
 // Replica is this node's replica of the shard.
 type Replica interface {
-	// Submit puts a command into the log, if the replica leads.
+	// Submit proposes a command. The item completes as not applied if the replica does not lead.
 	Submit(it *raftfsm.Item)
-	// Response says how a command ended to whoever asked for it.
+	// Response converts the completion of a command to the response for its sender.
 	Response(c raftfsm.Completion) shardrpc.Response
-	// ServingTerm is the term in which the replica leads and has applied everything before; false:
-	// it does not, as far as it knows.
+	// ServingTerm returns the term in which the replica leads and has applied all entries of earlier terms. It
+	// returns false if the replica is not such a leader, as far as it knows.
 	ServingTerm() (term uint64, ok bool)
-	// Now is log time as the leader knows it. All that it decides by time goes by this clock: that of the machine may be wrong,
-	// and the applied state of an idle shard has the time of its last entry.
+	// Now returns the current log time. The leader must base time-dependent decisions on this clock. The machine's
+	// clock may be wrong, and the applied state of an idle shard only has the time of its last entry.
 	Now() allocator.Millis
-	// NoRoom is why the shard can't keep more reservations now; ReasonNone: it can.
+	// CapacityRejection returns the reason to reject new reservations if the shard has no memory for them, and
+	// ReasonNone otherwise.
 	NoRoom() shardrpc.Reason
-	// Read looks at the applied state.
-	Read(look func(*ledger.State))
-	// Applied is closed when the next log entry has been applied.
+	// Read calls read with the applied state.
+	Read(read func(*ledger.State))
+	// NextApply returns a channel that is closed when the next log entry has been applied.
 	Applied() <-chan struct{}
 }
 
-// Cluster reaches all shards; *shardrpc.Dispatcher does.
+// Cluster gives access to all shards. *shardrpc.Dispatcher implements it.
 type Cluster interface {
 	// Propose sends a command to the leader of its shard.
 	Propose(p *shardrpc.Proposal)
-	// Buckets reports a SKU from every shard, and names those that did not answer. Strong reports
-	// are by leaders that are proven to lead, by a barrier each.
+	// Buckets reads a SKU's bucket from every shard, and lists the shards that did not respond. With strong, each
+	// leader first confirms its leadership with a barrier, so the read is linearizable.
 	Buckets(ctx context.Context, sku allocator.SKU, strong bool) shardrpc.Gathered
 	// ReadStock reads the quantities of several SKUs from every shard.
 	ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.Gathered
-	// Exist tells which SKUs of an anchor exist.
+	// Exist asks an anchor shard which of the given SKUs exist.
 	Exist(ctx context.Context, r shardrpc.ExistRequest) ([]bool, error)
 }
 
-// Levels is what is known of all shards without asking; *levels.Table is one.
+// Levels is the cache of the stock levels of all shards. *levels.Table implements it.
 type Levels interface {
-	// Want records a use of a SKU, and keeps its levels fresh for a while if the SKU is used often.
+	// RecordUse records a use of a SKU, and keeps its levels fresh for a while if the SKU is used often.
 	Want(sku allocator.SKU) bool
-	// Keep keeps the levels of a SKU fresh for a while, if there is room.
+	// Track keeps the levels of a SKU fresh for a while, if the cache has room.
 	Keep(sku allocator.SKU) bool
 	waitqueue.Levels
 }
 
-// Config is what a Stock is made from. All fields are needed.
+// Config holds the dependencies of a Frontend. All fields are required.
 type Config struct {
-	Shard   allocator.ShardID
-	Selling func() int // so many shards sell, the first ones
-	Anchors func() int // so many of them anchor SKUs: fewer after a split. It changes only between two calls of Run
+	Shard allocator.ShardID
+	// ActiveShards returns the number of active shards, which are the shards with the lowest IDs.
+	Selling func() int
+	// AnchorShards returns the number of shards that anchor SKUs. After a cluster split, it is lower than the number
+	// of active shards. It must not change while Run is running.
+	Anchors func() int
 	Former  waitqueue.Former
 	Replica Replica
 	Cluster Cluster
 	Levels  Levels
-	Reader  *Reader  // one for all shards of a node
-	Metrics *Metrics // one for all shards of a node
+	Reader  *Reader  // shared by all shards of a node
+	Metrics *Metrics // shared by all shards of a node
 	Log     *slog.Logger
 }
 
-// Stock takes the proposals for one shard. There is one per replica. All methods are safe for
-// concurrent use, and only Run blocks.
+// Frontend accepts the proposals for one shard, and does the leader's background work. Each replica has one. All
+// methods are safe for concurrent use, and only Run blocks.
 type Stock struct {
 	Config
-	attempts waitqueue.Attempts[*shardrpc.Proposal] // of reservations
-	term     atomic.Pointer[termState]              // nil: this replica does not lead
+	attempts waitqueue.Attempts[*shardrpc.Proposal] // the reservations in progress
+	term     atomic.Pointer[termState]              // nil while this replica does not lead
 }
 
-// termState is what a Stock has while its replica leads. Each term has its own.
+// termState is the state that a Frontend has while its replica leads. Each term starts with a new one.
 type termState struct {
 	admission    *admission
 	queues       *waitQueues
 	puller       *puller
 	demand       *demandTracker
-	anchorShards int // how many shards anchor SKUs
+	anchorShards int // the number of shards that anchor SKUs in this term
 
 	distributor *distributor
 }
 
-// New makes a Stock that does not lead.
+// New creates a Frontend. It acts as a follower until Run is called.
 func New(cfg Config) *Stock { return &Stock{Config: cfg} }
 
-// Run does a leader's work until ctx ends, with the term. It starts five goroutines, and one for each
-// anchor that is being asked.
+// Run does the leader's work for one term. The caller cancels ctx when the term ends. Run starts five goroutines,
+// and one more for each anchor with pending existence checks.
 func (f *Stock) Run(ctx context.Context) {
-	queues, demand, existence := newWaitQueues(f), newDemandTracker(), newExistenceChecker(ctx, f.Anchors(), f.Cluster)
+	queues := newWaitQueues(f)
+	demand := newDemandTracker()
+	existence := newExistenceChecker(ctx, f.Anchors(), f.Cluster)
 	term := &termState{
-		admission: &admission{Stock: f, queues: queues, demand: demand, existence: existence}, anchorShards: f.Anchors(),
-		queues: queues, puller: &puller{Stock: f, queues: queues, demand: demand, existence: existence}, demand: demand,
-		distributor: newDistributor(f, queues),
+		admission:    &admission{Stock: f, queues: queues, demand: demand, existence: existence},
+		queues:       queues,
+		puller:       &puller{Stock: f, queues: queues, demand: demand, existence: existence},
+		demand:       demand,
+		anchorShards: f.Anchors(),
+		distributor:  newDistributor(f, queues),
 	}
 	f.term.Store(term)
 	defer f.term.Store(nil)
@@ -115,9 +124,9 @@ func (f *Stock) Run(ctx context.Context) {
 	workers.Wait()
 }
 
-// Propose takes a proposal from outside. Its answer is the whole cluster's: when units are missing
-// here, it waits until they have come, or until it is known that there are none. A reservation waits
-// while another attempt of its key is under way here.
+// Propose handles a proposal from a router or another shard. The response reflects the stock of the whole cluster.
+// If this shard lacks units, the proposal waits until they arrive or until it is certain that there are none. A
+// reservation also waits while another attempt with the same key is in progress in this shard.
 func (f *Stock) Propose(p *shardrpc.Proposal) {
 	term := f.term.Load()
 	if reason, home := f.checkHomeAfterSplit(term, p); reason != shardrpc.ReasonNone {
@@ -135,15 +144,18 @@ func (f *Stock) Propose(p *shardrpc.Proposal) {
 		f.handlePull(term, p)
 		return
 	}
-	item := newLogItem(p.Span, p.Command, p.Deadline, func(c raftfsm.Completion) { f.onLogResult(p, f.responseFor(p.Command, c)) })
+	item := newLogItem(p.Span, p.Command, p.Deadline, func(c raftfsm.Completion) {
+		f.onLogResult(p, f.responseFor(p.Command, c))
+	})
 	if term != nil && allocator.CommandKind(p.Command) == allocator.KindTransferIn {
-		item.With = term.puller.itemsServedByTransfer(p.Command) // what it brings is sold in the same entry
+		item.With = term.puller.itemsServedByTransfer(p.Command) // Sell the incoming units in the same log entry.
 	}
 	f.Replica.Submit(item)
 }
 
-// attemptKey returns the key by which the attempts of a reservation from outside are matched. Other
-// commands need no matching: the log records their refusals, or they tell a fact, which may be done after it was refused.
+// attemptKey returns the key that identifies the attempts of one client reservation. It returns false for other
+// commands, which need no such matching. Either the log stores their rejections, or they report an event, such as a
+// shipment, that may safely be applied after a rejection.
 func attemptKey(p *shardrpc.Proposal) (key allocator.Key, ok bool) {
 	if p.Final {
 		return key, false
@@ -151,15 +163,16 @@ func attemptKey(p *shardrpc.Proposal) (key allocator.Key, ok bool) {
 	return allocator.AttemptKey(p.Command)
 }
 
-// isServing reports whether this replica leads and is ready. When a term ends, serves turns false before
-// open attempts are answered as unknown. So this leader never refuses their retries: those are for
-// the next one, which has applied what was in the log.
+// isServing reports whether this replica leads and is ready. When a term ends, isServing becomes false before
+// pending attempts complete with an unknown outcome. This leader therefore never rejects their retries. The retries
+// go to the next leader, which has applied everything that was in the log.
 func (f *Stock) isServing() bool {
 	_, ok := f.Replica.ServingTerm()
 	return ok
 }
 
-// onLogResult takes the log's word on a proposal from outside.
+// onLogResult responds to a proposal with the result from the log, or queues the proposal if this shard had too few
+// units.
 func (f *Stock) onLogResult(p *shardrpc.Proposal, r shardrpc.Response) {
 	if r.Outcome == shardrpc.Applied && !p.Final && allocator.ResultHasShortages(r.Result) {
 		f.enqueueAfterShortage(p, r.Result)
@@ -168,8 +181,8 @@ func (f *Stock) onLogResult(p *shardrpc.Proposal, r shardrpc.Response) {
 	f.respond(p, r)
 }
 
-// withOriginalReservation adds to the refusal of a key that was used before what it was used for, so that the router can tell what
-// is different.
+// withOriginalReservation adds the reservation that first used an idempotency key to a key-reuse rejection, so that
+// the router can explain how the requests differ.
 func (f *Stock) withOriginalReservation(command, rejection []byte) []byte {
 	f.Replica.Read(func(st *ledger.State) {
 		if first, ok := st.FirstOf(command); ok {
@@ -179,11 +192,11 @@ func (f *Stock) withOriginalReservation(command, rejection []byte) []byte {
 	return rejection
 }
 
-// enqueueAfterShortage lets a proposal wait for units, which are short here as the log's result says.
+// enqueueAfterShortage queues a proposal whose encoded result says that this shard has too few units.
 func (f *Stock) enqueueAfterShortage(p *shardrpc.Proposal, result []byte) {
 	term := f.term.Load()
 	if term == nil {
-		// The next leader can pull; this one must not refuse for the whole cluster.
+		// The next leader can pull units. A former leader must not reject for the whole cluster.
 		f.respond(p, f.notApplied(shardrpc.ReasonNotLeader))
 		return
 	}
@@ -194,10 +207,15 @@ func (f *Stock) enqueueAfterShortage(p *shardrpc.Proposal, result []byte) {
 	}
 	needs, policyUnchecked := waitqueue.Needs(p.Command, &r.lastResult)
 	_, isReservation := attemptKey(p)
-	term.queues.add(r, waitqueue.Arrival{Needs: needs, Blind: policyUnchecked, Parked: r.lastResult.At, Essential: !isReservation})
+	term.queues.add(r, waitqueue.Arrival{
+		Needs:     needs,
+		Blind:     policyUnchecked,
+		Parked:    r.lastResult.At,
+		Essential: !isReservation,
+	})
 }
 
-// respond answers a proposal from outside, and goes on with the attempts that waited for it.
+// respond sends the response to a proposal, and then resolves the attempts that waited for that proposal.
 func (f *Stock) respond(p *shardrpc.Proposal, r shardrpc.Response) {
 	key, ok := attemptKey(p)
 	if !ok {
@@ -208,16 +226,20 @@ func (f *Stock) respond(p *shardrpc.Proposal, r shardrpc.Response) {
 		return
 	}
 	waiting := f.attempts.Answered(key)
-	if term := f.term.Load(); term != nil && r.Outcome == shardrpc.Applied && allocator.ResultCode(r.Result) == allocator.CodeOK {
+	term := f.term.Load()
+	if term != nil && r.Outcome == shardrpc.Applied && allocator.ResultCode(r.Result) == allocator.CodeOK {
 		term.queues.onServed(p.Command)
 	}
 	p.Done(r)
 	f.resolveWaitingAttempts(waiting, p.Command, r)
 }
 
-// resolveWaitingAttempts goes on with attempts that waited for another one of their key. If the log knows the key by now, it has
-// the answer to each. Else the other's answer is for those that ask for the same, unless nothing was done. The rest
-// are tried with their own deadlines.
+// resolveWaitingAttempts handles the attempts that waited for an earlier attempt with the same key, whose response
+// is r:
+//   - If the state now has a record of the key, each attempt goes through the log for its own result.
+//   - Otherwise, an attempt of the same request gets r too, unless r says that the earlier attempt was not applied,
+//     or that a line that must not be backordered is out of stock.
+//   - Any other attempt is proposed with its own deadline.
 func (f *Stock) resolveWaitingAttempts(attempts []*shardrpc.Proposal, firstCommand []byte, r shardrpc.Response) {
 	code := allocator.ResultCode(r.Result)
 	keyInLog := r.Outcome == shardrpc.Applied && (code == allocator.CodeOK || code == allocator.CodeKeyReused)
@@ -225,7 +247,8 @@ func (f *Stock) resolveWaitingAttempts(attempts []*shardrpc.Proposal, firstComma
 		switch {
 		case keyInLog:
 			f.submit(p.Span, p.Command, p.Deadline, func(c raftfsm.Completion) { p.Done(f.responseFor(p.Command, c)) })
-		case r.Outcome != shardrpc.NotApplied && code != allocator.CodeNotThere && allocator.SameRequest(firstCommand, p.Command):
+		case r.Outcome != shardrpc.NotApplied && code != allocator.CodeNotThere &&
+			allocator.SameRequest(firstCommand, p.Command):
 			p.Done(r)
 		default:
 			f.Propose(p)
@@ -233,7 +256,7 @@ func (f *Stock) resolveWaitingAttempts(attempts []*shardrpc.Proposal, firstComma
 	}
 }
 
-// submit puts a command into the log, as a step of span if that is not nil.
+// submit proposes a command to this shard's log. If span is not nil, the command's steps are traced under it.
 func (f *Stock) submit(span *trace.Span, command []byte, deadline time.Time, done func(raftfsm.Completion)) {
 	f.Replica.Submit(newLogItem(span, command, deadline, done))
 }
@@ -245,7 +268,7 @@ func newLogItem(span *trace.Span, command []byte, deadline time.Time, done func(
 	return &raftfsm.Item{Command: command, Deadline: deadline, Done: done}
 }
 
-// withTracing tells of a command's way through the log, before done.
+// withTracing wraps done so that it first records how long the command was queued, committed and applied.
 func withTracing(span *trace.Span, done func(raftfsm.Completion)) func(raftfsm.Completion) {
 	began := time.Now()
 	return func(c raftfsm.Completion) {
@@ -256,13 +279,13 @@ func withTracing(span *trace.Span, done func(raftfsm.Completion)) func(raftfsm.C
 		} else if c.Outcome == shardrpc.NotApplied {
 			span.Step("queue", began, time.Now())
 		} else {
-			span.Step("commit", began, time.Now()) // and in the queue before
+			span.Step("commit", began, time.Now()) // includes the time in the proposal queue
 		}
 		done(c)
 	}
 }
 
-// handlePull answers another shard that pulls units.
+// handlePull decides how many units to grant for another shard's pull, and proposes the transfer.
 func (f *Stock) handlePull(term *termState, p *shardrpc.Proposal) {
 	if term == nil {
 		p.Done(f.notApplied(shardrpc.ReasonNotLeader))
@@ -276,9 +299,10 @@ func (f *Stock) handlePull(term *termState, p *shardrpc.Proposal) {
 	}
 	pull := waitqueue.Asked{SKU: out.SKU, By: out.To, Open: out.Open, Claims: make([]waitqueue.Claim, len(p.Claims))}
 	for i, c := range p.Claims {
-		pull.Claims[i] = waitqueue.Claim(c)
+		pull.Claims[i] = waitqueue.Claim{Parked: c.Parked, Units: c.Units}
 	}
-	if out.Quantity, ok = term.queues.grant(pull); !ok {
+	out.Quantity, ok = term.queues.grant(pull)
+	if !ok {
 		p.Done(f.responseWithoutLog(allocator.Result{}))
 		return
 	}
@@ -286,14 +310,14 @@ func (f *Stock) handlePull(term *termState, p *shardrpc.Proposal) {
 	f.submit(p.Span, out.AppendTo(nil), p.Deadline, func(c raftfsm.Completion) { p.Done(f.responseFor(p.Command, c)) })
 }
 
-// LevelsChanged tells that levels of other shards have changed.
+// OnLevelsChanged notifies the wait queues that the levels of SKUs have changed in other shards.
 func (f *Stock) LevelsChanged(skus []allocator.SKU) {
 	if term := f.term.Load(); term != nil {
 		term.queues.onLevelsChanged(skus)
 	}
 }
 
-// Rate is how many units of a SKU a second were asked for here lately.
+// DemandRate returns the recent demand for a SKU in this shard, in units per second. It returns 0 on a follower.
 func (f *Stock) Rate(sku allocator.SKU) float64 {
 	if term := f.term.Load(); term != nil {
 		return term.demand.rate(sku)
@@ -301,33 +325,38 @@ func (f *Stock) Rate(sku allocator.SKU) float64 {
 	return 0
 }
 
-// Busy lists the SKUs that this shard leads and anchors and that were asked for lately.
+// RecentlyRequestedSKUs returns the SKUs that this shard anchors and that were requested from it recently. It
+// returns nil on a follower.
 func (f *Stock) Busy() (skus []allocator.SKU) {
 	term := f.term.Load()
 	if term == nil {
 		return nil
 	}
-	return slices.DeleteFunc(term.demand.activeSKUs(), func(sku allocator.SKU) bool { return allocator.Anchor(sku, f.Anchors()) != f.Shard })
+	anchoredElsewhere := func(sku allocator.SKU) bool { return allocator.Anchor(sku, f.Anchors()) != f.Shard }
+	return slices.DeleteFunc(term.demand.activeSKUs(), anchoredElsewhere)
 }
 
-// Report tells what this shard has of a SKU, and how many wait in line for it at that moment.
+// ReportBucket returns this shard's bucket of a SKU, and the number of requests in the SKU's wait queue at the same
+// moment.
 func (f *Stock) Report(sku allocator.SKU) (r allocator.BucketReport, waiting int) {
 	readBucket := func() { f.Replica.Read(func(st *ledger.State) { r = st.Bucket(sku) }) }
 	if term := f.term.Load(); term != nil {
 		waiting = term.queues.queueLenDuring(sku, readBucket)
-		r.Rate, r.Asked = term.demand.rate(sku), term.demand.requestedUnits(sku)
+		r.Rate = term.demand.rate(sku)
+		r.Asked = term.demand.requestedUnits(sku)
 		return r, waiting
 	}
 	readBucket()
 	return r, 0
 }
 
-// responseWithoutLog is an answer that no log entry stands for.
+// responseWithoutLog wraps a result that the leader decided without a log entry. To the caller it looks like an
+// applied command.
 func (f *Stock) responseWithoutLog(r allocator.Result) shardrpc.Response {
 	return shardrpc.Response{Outcome: shardrpc.Applied, Shard: f.Shard, Result: r.AppendTo(nil)}
 }
 
-// notApplied is the answer to a proposal that is not in the log, and won't be.
+// notApplied returns the response for a proposal that is not in the log and never will be.
 func (f *Stock) notApplied(reason shardrpc.Reason) shardrpc.Response {
 	return shardrpc.Response{Outcome: shardrpc.NotApplied, Reason: reason, Shard: f.Shard}
 }

@@ -13,7 +13,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// interceptReservations takes reservations out of the log, and gives them to the test.
+// interceptReservations is an option that sends proposed reservations to held instead of applying them.
 func interceptReservations(held chan *raftfsm.Item) configOption {
 	return func(s *simShard, _ *Config) {
 		s.intercept = func(it *raftfsm.Item) bool {
@@ -26,9 +26,9 @@ func interceptReservations(held chan *raftfsm.Item) configOption {
 	}
 }
 
-// TestUnknownStaysUnknownWhenLeadershipEnds: the term ends while a request that waited is in the log.
-// Nobody knows whether it will be applied, so nobody may say that nothing was done; its answer is the
-// log's, and comes once.
+// TestUnknownStaysUnknownWhenLeadershipEnds ends the term while a queued request is in the log. The command may
+// still be applied, so the leader must not report it as not applied. The request must get exactly one response,
+// from the log.
 func TestUnknownStaysUnknownWhenLeadershipEnds(t *testing.T) {
 	for name, end := range map[string]func(*simShard, *raftfsm.Item) raftfsm.Completion{
 		"unknown": func(*simShard, *raftfsm.Item) raftfsm.Completion {
@@ -50,23 +50,24 @@ func TestUnknownStaysUnknownWhenLeadershipEnds(t *testing.T) {
 				cancel()
 				synctest.Wait()
 				if len(responses) != 0 {
-					t.Fatalf("answered while it was in the log: %+v", <-responses)
+					t.Fatalf("got the response %+v while the command was in the log, want none yet", <-responses)
 				}
 				want := end(home, it)
 				it.Done(want)
 				if got := <-responses; got.Outcome != want.Outcome || got.Reason != want.Reason {
-					t.Errorf("%+v, not %+v", got, want)
+					t.Errorf("the response is %+v, want %+v", got, want)
 				}
-				if synctest.Wait(); len(responses) != 0 {
-					t.Errorf("answered twice: %+v", <-responses)
+				synctest.Wait()
+				if len(responses) != 0 {
+					t.Errorf("got a second response %+v, want only one", <-responses)
 				}
 			})
 		})
 	}
 }
 
-// TestShortageAfterTermEndsIsNotApplied: the term ends while a request that waited is in the log, where its unit is gone by
-// then. Nothing was done, and the next leader can pull.
+// TestShortageAfterTermEndsIsNotApplied ends the term while a queued request is in the log, which then finds its
+// unit taken. The request must be reported as not applied, so that the next leader can pull units for it.
 func TestShortageAfterTermEndsIsNotApplied(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -83,13 +84,13 @@ func TestShortageAfterTermEndsIsNotApplied(t *testing.T) {
 		home.apply(newReserve(2, "hot", 1).AppendTo(nil))
 		it.Done(home.apply(it.Command))
 		if r := <-response; r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonNotLeader {
-			t.Errorf("%+v", r)
+			t.Errorf("the request returned %+v, want not applied because the replica does not lead", r)
 		}
 	})
 }
 
-// TestRetryOutlivesTheFirstAttempt has an attempt join a request that waits in line and whose time is over first.
-// Its own is not: it waits on, and gets what comes back.
+// TestRetryOutlivesTheFirstAttempt retries a queued request with a later deadline. After the first attempt times
+// out, the retry must keep waiting and get the released unit.
 func TestRetryOutlivesTheFirstAttempt(t *testing.T) {
 	runCluster(t, 1, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, "hot", 1)
@@ -98,17 +99,17 @@ func TestRetryOutlivesTheFirstAttempt(t *testing.T) {
 		first := home.propose(newReserve(2, "hot", 1), 100*time.Millisecond, time.Minute)
 		second := home.propose(newReserve(2, "hot", 1), time.Minute, time.Minute)
 		if r := <-first; r.Outcome != shardrpc.NotApplied {
-			t.Errorf("the first: %v, though its time is over", r.Outcome)
+			t.Errorf("the first attempt returned %v after its deadline, want not applied", r.Outcome)
 		}
 		home.proposeAndWait(t, &allocator.Cancel{ID: held.Reservation.ID}, time.Minute)
 		if r := <-second; allocator.ResultCode(r.Result) != allocator.CodeOK {
-			t.Errorf("the second: %+v", r)
+			t.Errorf("the retry returned %+v, want success", r)
 		}
 	})
 }
 
-// TestConcurrentCartsWithOneKey: an attempt comes while another cart under its key is under way. What the key stands for is
-// what the log says.
+// TestConcurrentCartsWithOneKey sends two different carts with the same key at the same time. The log must decide
+// which cart the key belongs to.
 func TestConcurrentCartsWithOneKey(t *testing.T) {
 	other := func(n int, q allocator.Quantity) *allocator.Reserve {
 		cmd := newReserve(n, "hot", q)
@@ -123,25 +124,25 @@ func TestConcurrentCartsWithOneKey(t *testing.T) {
 			first, second *allocator.Reserve
 			want          [2]allocator.Code
 		}{
-			"the key is the second's": {other(1, 2), newReserve(1, "hot", 1), [2]allocator.Code{allocator.CodeKeyReused, allocator.CodeOK}},
-			"the key is the first's":  {newReserve(1, "hot", 1), other(1, 2), [2]allocator.Code{allocator.CodeOK, allocator.CodeKeyReused}},
-			"nothing has the key":     {newReserve(2, "hot", 9), other(2, 1), [2]allocator.Code{allocator.CodeInsufficientStock, allocator.CodeOK}},
+			"the second cart owns the key": {other(1, 2), newReserve(1, "hot", 1), [2]allocator.Code{allocator.CodeKeyReused, allocator.CodeOK}},
+			"the first cart owns the key":  {newReserve(1, "hot", 1), other(1, 2), [2]allocator.Code{allocator.CodeOK, allocator.CodeKeyReused}},
+			"the key is unused":            {newReserve(2, "hot", 9), other(2, 1), [2]allocator.Code{allocator.CodeInsufficientStock, allocator.CodeOK}},
 		} {
 			responses := [2]<-chan shardrpc.Response{home.propose(test.first, time.Minute, 0), home.propose(test.second, time.Minute, 0)}
 			for i, response := range responses {
 				var r allocator.Result
 				if err := allocator.DecodeResult((<-response).Result, &r); err != nil || r.Code != test.want[i] {
-					t.Errorf("%s: attempt %d is told %v, want %v; %v", name, i+1, r.Code, test.want[i], err)
+					t.Errorf("%s: attempt %d returned %v, want %v (decoding error: %v)", name, i+1, r.Code, test.want[i], err)
 				}
 				if r.Code == allocator.CodeKeyReused && r.Reservation.ID != held.Reservation.ID {
-					t.Errorf("%s: attempt %d is not told of %v", name, i+1, held.Reservation.ID)
+					t.Errorf("%s: the rejection of attempt %d lacks the original reservation %v", name, i+1, held.Reservation.ID)
 				}
 			}
 		}
 	})
 }
 
-// blockingLevels know nothing, and take as long as the test lets them.
+// blockingLevels tracks no SKU. Once it is enabled, Track blocks until the test releases it.
 type blockingLevels struct {
 	Levels
 	enabled *atomic.Bool
@@ -157,8 +158,8 @@ func (l blockingLevels) Keep(allocator.SKU) bool {
 	return false
 }
 
-// TestApplyIsNotMissedWhilePullerIsBusy: something is applied while the puller is busy, and other news is there
-// when it looks up. The line whose bucket changed is gone on with all the same.
+// TestApplyIsNotMissedWhilePullerIsBusy applies a restock while the puller is busy, and also leaves a wake signal
+// for it. The puller must serve the queue at once, whichever of the two signals it receives first.
 func TestApplyIsNotMissedWhilePullerIsBusy(t *testing.T) {
 	for n := range uint64(20) {
 		simtime.Test(t, func(t *testing.T) {
@@ -175,7 +176,7 @@ func TestApplyIsNotMissedWhilePullerIsBusy(t *testing.T) {
 			home.propose(newReserve(1, "hot", 1), time.Minute, time.Minute)
 			synctest.Wait()
 			slow.enabled.Store(true)
-			<-slow.entered // the puller is busy with a look
+			<-slow.entered // The puller is now blocked in a read.
 			home.apply((&allocator.Restock{Key: allocator.Key{3}, SKU: "hot", Quantity: 1}).AppendTo(nil))
 			home.frontend.term.Load().queues.wake <- struct{}{}
 			slow.enabled.Store(false)
@@ -183,7 +184,7 @@ func TestApplyIsNotMissedWhilePullerIsBusy(t *testing.T) {
 			began := time.Now()
 			<-held
 			if took := time.Since(began); took > 0 {
-				t.Errorf("served after %v", took)
+				t.Errorf("the request was proposed after %v, want no delay", took)
 			}
 		})
 	}

@@ -6,28 +6,29 @@ import (
 	"stockade/allocator"
 )
 
-// meterTimeConstantMillis is the time constant of a meter, in milliseconds: what was asked
-// for that long ago counts 37 %.
+// meterTimeConstantMillis is the time constant of a rateMeter. A request of this age has 37% of its original
+// weight.
 const meterTimeConstantMillis = 1000
 
-// minMeterAgeMillis is the least time, in milliseconds, over which a meter averages, so
-// that the first request is not taken for a flood.
+// minMeterAgeMillis is the shortest period over which a rateMeter averages, so that the first request does not look
+// like a flood.
 const minMeterAgeMillis = 100
 
-// rateMeter estimates how many units a second are asked for, as an average with
-// weights that fall off exponentially with age. The zero meter has seen nothing.
-// Moments are the caller's, of any clock that does not run backwards.
+// rateMeter estimates demand in units per second, as an exponentially weighted moving average. The zero value is
+// ready to use. The caller passes in the time, from any monotonic clock.
 type rateMeter struct {
-	weightedRate float64          // units per second at the moment last
-	firstAddAt   allocator.Millis // of the first add
-	lastAddAt    allocator.Millis // of the last add
+	weightedRate float64 // units per second, as of lastAddAt
+	firstAddAt   allocator.Millis
+	lastAddAt    allocator.Millis
 	started      bool
 }
 
-// add counts units that were asked for at a moment.
+// add counts units that were requested at the time now.
 func (m *rateMeter) add(units allocator.Quantity, now allocator.Millis) {
 	if !m.started {
-		m.started, m.firstAddAt, m.lastAddAt = true, now, now
+		m.started = true
+		m.firstAddAt = now
+		m.lastAddAt = now
 	}
 	if now > m.lastAddAt {
 		m.weightedRate *= m.decay(now)
@@ -49,17 +50,17 @@ func (m *rateMeter) addSince(units allocator.Quantity, since, now allocator.Mill
 	m.weightedRate += float64(units) * 1000 / float64(interval) * (1 - math.Exp(-float64(interval)/meterTimeConstantMillis))
 }
 
-// rate is the estimate at a moment, in units per second.
+// rate returns the estimated demand at the time now, in units per second.
 func (m *rateMeter) rate(now allocator.Millis) float64 {
 	if !m.started {
 		return 0
 	}
-	// A young meter has not yet seen what it would remember: scale it up.
+	// A new meter has less history than the average assumes, so its value is scaled up.
 	age := max(float64(now-m.firstAddAt), minMeterAgeMillis)
 	return m.weightedRate * m.decay(now) / (1 - math.Exp(-age/meterTimeConstantMillis))
 }
 
-// decay is the part of the level that is left at a moment.
+// decay returns the factor by which weightedRate has decayed between the last add and now.
 func (m *rateMeter) decay(now allocator.Millis) float64 {
 	return math.Exp(-max(float64(now-m.lastAddAt), 0) / meterTimeConstantMillis)
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Metrics count what it takes to make buckets behave as one stock, for all shards that a node leads.
+// Metrics holds the metrics of wait queues, pulls and distribution. All shards of a node share one Metrics.
 type Metrics struct {
 	queuedRequests prometheus.Gauge
 	queueDuration  prometheus.Histogram
@@ -19,9 +19,10 @@ type Metrics struct {
 	pendingDistribution prometheus.Gauge
 }
 
-// NewMetrics makes the metrics and registers them with reg, which may be nil.
+// NewMetrics creates the metrics and registers them with reg, which may be nil.
 func NewMetrics(reg prometheus.Registerer) *Metrics {
-	// From one commit round to a pull's deadline, and to more than the longest wait in line.
+	// The buckets start at one commit round trip. They end at the timeout of a pull, and beyond the longest wait in
+	// a queue.
 	pullBuckets := prometheus.ExponentialBuckets(0.001, 2, 10)
 	queueBuckets := prometheus.ExponentialBuckets(0.001, 2, 16)
 	m := &Metrics{
@@ -63,7 +64,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	if reg != nil {
 		reg.MustRegister(m.queuedRequests, m.queueDuration, m.pullDuration, m.rejections, m.badViews)
 		reg.MustRegister(m.returnedToAnchor, m.distributedUnits, m.pendingDistribution)
-		reg.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{ // released: dashboards may name it
+		reg.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{ // Released dashboards may use this metric.
 			Name: "stockade_shard_level_moves_total",
 			Help: "No longer used. Always 0.",
 		}))
@@ -71,7 +72,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	return m
 }
 
-// recordDeparture counts a request that waits in line no longer.
+// recordDeparture records that a request has left the wait queues.
 func (m *Metrics) recordDeparture(queuedAt time.Time) {
 	m.queuedRequests.Dec()
 	m.queueDuration.Observe(time.Since(queuedAt).Seconds())

@@ -11,28 +11,28 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// deliveryTimeout bounds one attempt to hand messages to their destination. Together with the longest
-// pause between two it is below the second in which units must stop being in transit after a fault has
-// gone: an attempt may be waiting for a node that stands still.
+// deliveryTimeout limits one attempt to deliver messages to another shard. An attempt may be waiting for a stalled
+// node. Units must stop being in transit within a second after a fault ends, so this timeout plus the longest retry
+// pause must stay below one second.
 const deliveryTimeout = 500 * time.Millisecond
 
-// outboxSender delivers what this shard has for others, until they have it. run is one goroutine; it owns
-// all fields.
+// outboxSender delivers this shard's outbox to the other shards, and retries until they acknowledge it. It performs
+// the I/O that outbox.Sender asks for. The goroutine that calls run owns all fields.
 type outboxSender struct {
 	*Stock
 	sender  *outbox.Courier
 	results chan sendResult
 }
 
-// sendResult is the end of one step towards a destination.
+// sendResult is the response to one proposal of the sender.
 type sendResult struct {
 	send     outbox.Send
 	response shardrpc.Response
 }
 
 func newOutboxSender(s *Stock) *outboxSender {
-	// There is room for all steps that may be under way, so a Done never blocks, not even when nobody reads
-	// any more.
+	// The channel has room for every proposal that can be in flight, so a callback never blocks, even after run has
+	// returned.
 	o := &outboxSender{Stock: s, results: make(chan sendResult, (outbox.MaxSending+1)*allocator.MaxShards)}
 	o.sender = outbox.NewCourier(o)
 	return o
@@ -44,14 +44,14 @@ func (o *outboxSender) Destinations() (to []allocator.ShardID) {
 	return to
 }
 
-// Head implements outbox.Outbox.
+// MessagesAfter implements outbox.Outbox.
 func (o *outboxSender) Head(to allocator.ShardID, after uint64, limit int) allocator.TransferIn {
 	in := allocator.TransferIn{From: o.Shard}
 	o.Replica.Read(func(st *ledger.State) { in.Messages, in.First = st.Outbox(to, after, limit) })
 	return in
 }
 
-// run delivers until ctx ends.
+// run delivers messages until ctx ends.
 func (o *outboxSender) run(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -73,7 +73,7 @@ func (o *outboxSender) run(ctx context.Context) {
 	}
 }
 
-// send takes one step: towards the destination, or, when it has everything, in the log here.
+// send proposes a TransferIn to the destination shard, or a TransferAck to this shard's own log.
 func (o *outboxSender) send(s outbox.Send) {
 	deadline := time.Now().Add(deliveryTimeout)
 	done := func(r shardrpc.Response) { o.results <- sendResult{send: s, response: r} }
@@ -84,14 +84,14 @@ func (o *outboxSender) send(s outbox.Send) {
 	o.Cluster.Propose(&shardrpc.Proposal{Shard: s.To, Command: s.Command, Deadline: deadline, Final: true, Done: done})
 }
 
-// handleResult notes the end of a step.
+// handleResult reports the outcome of a proposal to the sender.
 func (o *outboxSender) handleResult(result sendResult) {
 	var res allocator.Result
 	switch to := result.send.To; {
 	case result.response.Outcome != shardrpc.Applied || allocator.DecodeResult(result.response.Result, &res) != nil:
 		o.handleFailure(result.send, result.response.Reason.String())
 	case res.Code != allocator.CodeOK:
-		o.handleFailure(result.send, res.Code.String()) // a gap: an earlier message has not come yet
+		o.handleFailure(result.send, res.Code.String()) // The destination is missing an earlier message.
 	case result.send.Ack:
 		o.sender.Acked(to, res.Through)
 	default:
@@ -99,7 +99,7 @@ func (o *outboxSender) handleResult(result sendResult) {
 	}
 }
 
-// handleFailure notes a step that will be retried.
+// handleFailure schedules a retry, and logs a warning if deliveries keep failing.
 func (o *outboxSender) handleFailure(s outbox.Send, reason string) {
 	if since, persistent := o.sender.Failed(time.Now(), s); persistent {
 		o.Log.Warn("cannot deliver stock transfers; the units remain in transit until delivery succeeds",

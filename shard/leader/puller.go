@@ -16,14 +16,14 @@ const (
 	// slowReadTimeout is how long a read of other shards may delay a decision that does not need all of them.
 	slowReadTimeout = 250 * time.Millisecond
 
-	// pullTimeout bounds one pull. If it is applied later the units arrive all the same, and the
-	// next look finds them.
+	// pullTimeout limits one pull. If the pull is applied after the timeout, its units still arrive, and the next
+	// read finds them.
 	pullTimeout = 500 * time.Millisecond
 )
 
-// puller does what the lines of a shard want done, on one goroutine: it proposes requests whose units
-// are here, pulls units for others, and refuses those for which there are none. What arriving gives does
-// not wait for it.
+// puller executes the actions of a shard's wait queues on one goroutine. It proposes requests whose units have
+// arrived, pulls units for the others, and rejects requests that are out of stock. Only itemsServedByTransfer
+// proposes requests without going through that goroutine.
 type puller struct {
 	*Stock
 	queues    *waitQueues
@@ -31,14 +31,14 @@ type puller struct {
 	existence *existenceChecker
 }
 
-// run works until ctx ends. Then it answers whoever is left.
+// run executes actions until ctx ends, and then responds to the requests that are still queued.
 func (pl *puller) run(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	var applied <-chan struct{}
 	for {
-		// Take the channel before reading the state and keep it until it is closed, or a change in
-		// between is missed.
+		// Get the channel before reading the state, and keep it until it is closed. Otherwise an entry that is
+		// applied in between would be missed.
 		if applied == nil {
 			applied = pl.Replica.Applied()
 		}
@@ -63,22 +63,24 @@ func (pl *puller) run(ctx context.Context) {
 	}
 }
 
+// timerDuration returns the time until next. The zero time means that nothing is due, and gives a long duration.
 func timerDuration(next time.Time) time.Duration {
 	if next.IsZero() {
-		return time.Hour // until something happens
+		return time.Hour
 	}
 	return time.Until(next)
 }
 
-// rejectRemaining answers everybody when the term is over: the next leader can pull. Those whose command is in
-// the log are answered by it, because it may be applied yet.
+// rejectRemaining responds to the queued requests at the end of the term, so that they are retried at the next
+// leader. A request whose command is in the log gets its response from the log, because the command may still be
+// applied.
 func (pl *puller) rejectRemaining() {
 	for _, r := range pl.queues.close() {
 		pl.respondQueued(r.(*queuedRequest), pl.notApplied(shardrpc.ReasonNotLeader))
 	}
 }
 
-// execute carries out one action.
+// execute carries out one action of the scheduler.
 func (pl *puller) execute(a waitqueue.Action) {
 	r, _ := a.Request.(*queuedRequest)
 	switch a.Kind {
@@ -89,8 +91,12 @@ func (pl *puller) execute(a waitqueue.Action) {
 	case waitqueue.Refuse:
 		pl.rejectOrRecheck(r, a)
 	case waitqueue.Late:
-		if len(a.Missing) > 0 { // a shard kept it from a verdict
-			pl.respondQueued(r, shardrpc.Response{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonStockUnreachable, Shard: a.Missing[0]})
+		if len(a.Missing) > 0 { // An unreachable shard prevented a decision.
+			pl.respondQueued(r, shardrpc.Response{
+				Outcome: shardrpc.NotApplied,
+				Reason:  shardrpc.ReasonStockUnreachable,
+				Shard:   a.Missing[0],
+			})
 			return
 		}
 		pl.respondQueued(r, pl.notApplied(shardrpc.ReasonDeadline))
@@ -105,12 +111,15 @@ func (pl *puller) execute(a waitqueue.Action) {
 	}
 }
 
-// logItem is for a request whose units are here.
+// logItem returns the log item that proposes a queued request whose units are in this shard.
 func (pl *puller) logItem(id waitqueue.ID, r *queuedRequest) *raftfsm.Item {
-	return newLogItem(r.Span, r.Command, r.Deadline, func(c raftfsm.Completion) { pl.onLogResult(id, r, pl.responseFor(r.Command, c)) })
+	return newLogItem(r.Span, r.Command, r.Deadline, func(c raftfsm.Completion) {
+		pl.onLogResult(id, r, pl.responseFor(r.Command, c))
+	})
 }
 
-// itemsServedByTransfer tells the lines what an encoded TransferIn brings them, and gives the requests that can be served with it.
+// itemsServedByTransfer returns the log items of the queued requests that an encoded TransferIn can serve. The
+// caller proposes them in the same log entry as the transfer.
 func (pl *puller) itemsServedByTransfer(command []byte) (served []*raftfsm.Item) {
 	for _, a := range pl.queues.onIncomingTransfer(command) {
 		if r := a.Request.(*queuedRequest); pl.checkConnected(a.ID, r) {
@@ -120,7 +129,8 @@ func (pl *puller) itemsServedByTransfer(command []byte) (served []*raftfsm.Item)
 	return served
 }
 
-// checkConnected reports whether somebody can hear that a request is served. Else it leaves the line, so that those behind it get the units.
+// checkConnected reports whether the sender of a request can still receive the response. If not, it removes the
+// request from the queues, so that later requests get the units.
 func (pl *puller) checkConnected(id waitqueue.ID, r *queuedRequest) bool {
 	if r.Unheard == nil || !r.Unheard() {
 		return true
@@ -129,33 +139,36 @@ func (pl *puller) checkConnected(id waitqueue.ID, r *queuedRequest) bool {
 	return false
 }
 
-// respondQueued answers a request that waited.
+// respondQueued responds to a request that has left the wait queues.
 func (pl *puller) respondQueued(r *queuedRequest, resp shardrpc.Response) {
 	pl.queues.recordDeparture(r)
 	pl.respond(r.Proposal, resp)
 }
 
-// onLogResult answers a request as the log has decided it. If the log found too few units after all, the request
-// waits again.
+// onLogResult responds to a queued request with the result from the log. If the log found too few units after all,
+// the request waits again instead.
 func (pl *puller) onLogResult(id waitqueue.ID, r *queuedRequest, resp shardrpc.Response) {
-	if resp.Outcome == shardrpc.Applied && allocator.ResultHasShortages(resp.Result) && allocator.DecodeResult(resp.Result, &r.lastResult) == nil {
+	hasShortages := resp.Outcome == shardrpc.Applied && allocator.ResultHasShortages(resp.Result)
+	if hasShortages && allocator.DecodeResult(resp.Result, &r.lastResult) == nil {
 		needs, policyUnchecked := waitqueue.Needs(r.Command, &r.lastResult)
 		if pl.queues.requeue(id, needs, policyUnchecked) {
 			return
 		}
-		resp = pl.notApplied(shardrpc.ReasonNotLeader) // nothing was taken, and the next leader can pull
+		resp = pl.notApplied(shardrpc.ReasonNotLeader) // The command took no units, and the next leader can pull them.
 	}
 	pl.queues.update(func(s *waitqueue.Desk) { s.Done(id) })
 	pl.respondQueued(r, resp)
 }
 
-// rejectOrRecheck answers a request for which there are too few units in all shards. If the log has something
-// else to say to it by now, such as the first answer to its key, it gets that instead.
+// rejectOrRecheck handles a request for which all shards together have too few units. It rejects a reservation
+// directly if the shortage is its only problem. Any other request goes through the log once more, which may have a
+// different result, such as the replay of an earlier attempt.
 func (pl *puller) rejectOrRecheck(r *queuedRequest, a waitqueue.Action) {
 	preview := previewPool.Get().(*ledger.Preview)
 	defer previewPool.Put(preview)
 	var outcome ledger.Outlook
-	isReserve, now := preview.Read(r.Command), pl.Replica.Now()
+	isReserve := preview.Read(r.Command)
+	now := pl.Replica.Now()
 	if isReserve {
 		pl.Replica.Read(func(s *ledger.State) { outcome = preview.Reserve(s, now) })
 	}
@@ -165,22 +178,24 @@ func (pl *puller) rejectOrRecheck(r *queuedRequest, a waitqueue.Action) {
 	}
 	command := r.Command
 	if k := allocator.CommandKind(command); !isReserve && k != allocator.KindWait && k != allocator.KindTurn {
-		// The log keeps such a refusal, with what there is in all shards.
+		// The log stores the rejection of such a command, so the command needs the total of all shards.
 		command = allocator.Left{SKU: a.SKU, Units: a.Units}.AppendTo(slices.Clip(command))
 	}
-	pl.submit(r.Span, command, r.Deadline, func(c raftfsm.Completion) { pl.onRecheckResult(r, a, pl.responseFor(command, c)) })
+	pl.submit(r.Span, command, r.Deadline, func(c raftfsm.Completion) {
+		pl.onRecheckResult(r, a, pl.responseFor(command, c))
+	})
 }
 
-// onRecheckResult takes the log's last word on a request that is to be refused. When it is short of the same
-// SKU, the refusal stands; when it is short of another by now, it waits anew.
+// onRecheckResult handles the log's result for a request that rejectOrRecheck proposed. If the request is still
+// short of the same SKU, it is rejected. If it is now short of a different SKU, it is queued again.
 func (pl *puller) onRecheckResult(r *queuedRequest, a waitqueue.Action, resp shardrpc.Response) {
 	if resp.Outcome != shardrpc.Applied || allocator.DecodeResult(resp.Result, &r.lastResult) != nil {
 		pl.respondQueued(r, resp)
 		return
 	}
 	if !allocator.ResultHasShortages(resp.Result) {
-		if r.lastResult.Code == allocator.CodeInsufficientStock { // a change
-			pl.Stock.rejectOutOfStock(r.needs, r.lastResult, r.Deadline, func(resp shardrpc.Response) { pl.respondQueued(r, resp) })
+		if r.lastResult.Code == allocator.CodeInsufficientStock { // a change of a reservation
+			pl.rejectOutOfStock(r.needs, r.lastResult, r.Deadline, func(resp shardrpc.Response) { pl.respondQueued(r, resp) })
 		} else {
 			pl.respondQueued(r, resp)
 		}
@@ -194,17 +209,20 @@ func (pl *puller) onRecheckResult(r *queuedRequest, a waitqueue.Action, resp sha
 	pl.enqueueAfterShortage(r.Proposal, resp.Result)
 }
 
-// rejectForShortage answers a request that there are too few units for it.
+// rejectForShortage rejects a queued request as out of stock.
 func (pl *puller) rejectForShortage(r *queuedRequest, a waitqueue.Action) {
 	pl.Metrics.rejections.Inc()
 	pl.queues.markScarce(a.SKU)
-	pl.Stock.rejectOutOfStock(r.needs, pl.shortageResult(r, a), r.Deadline, func(resp shardrpc.Response) { pl.respondQueued(r, resp) })
+	pl.rejectOutOfStock(r.needs, pl.shortageResult(r, a), r.Deadline, func(resp shardrpc.Response) {
+		pl.respondQueued(r, resp)
+	})
 }
 
-// shortageResult is the answer of the whole cluster where the shard alone could only say that it is short.
+// shortageResult builds the result for an ActionReject. It replaces this shard's local shortage with the quantities
+// of the whole cluster.
 func (pl *puller) shortageResult(r *queuedRequest, a waitqueue.Action) allocator.Result {
 	res := r.lastResult
-	if res.Code == allocator.CodeOK { // it was never proposed
+	if res.Code == allocator.CodeOK { // The request was never proposed.
 		res.Code = allocator.CodeInsufficientStock
 		res.At = pl.Replica.Now()
 	}
@@ -213,13 +231,15 @@ func (pl *puller) shortageResult(r *queuedRequest, a waitqueue.Action) allocator
 	} else if res.Code == allocator.CodeSKUUnknown {
 		res.Code = allocator.CodeInsufficientStock
 	}
-	res.SKU, res.Requested, res.Available = a.SKU, a.Quantity, a.Units
+	res.SKU = a.SKU
+	res.Requested = a.Quantity
+	res.Available = a.Units
 	res.Shortages = nil
 	return res
 }
 
-// refreshView reports the stock of a SKU in all shards to the desk. If this shard has no bucket of the SKU, look first asks
-// the anchor whether the SKU exists.
+// refreshView reports the stock of a SKU in all shards to the scheduler. If this shard has no bucket of the SKU,
+// refreshView first asks the anchor whether the SKU exists.
 func (pl *puller) refreshView(sku allocator.SKU) {
 	known := false
 	pl.Replica.Read(func(s *ledger.State) { known = s.Knows(sku) })
@@ -241,8 +261,8 @@ func (pl *puller) refreshView(sku allocator.SKU) {
 	})
 }
 
-// readAllShards reports the stock of a SKU to the desk, from the level table if its entry is recent, and otherwise from
-// a linearizable read. Both sources can justify a rejection.
+// readAllShards reports the stock of a SKU to the scheduler. It uses the level table if its entry is recent, and
+// otherwise a linearizable read. Both sources can justify a rejection.
 func (pl *puller) readAllShards(sku allocator.SKU) {
 	if pl.demand.sellsQuickly(sku) || !pl.queues.latestWaitUntil(sku).IsZero() {
 		pl.Levels.Keep(sku) // The SKU sells quickly, or a request waits for stock to return.
@@ -264,7 +284,7 @@ func (pl *puller) readAllShards(sku allocator.SKU) {
 			pl.queues.update(func(s *waitqueue.Desk) { s.CompletePicture(sku, asOf, stock.Cut, canReject) })
 		},
 	})
-	if !queued { // The desk tries again after a pause.
+	if !queued { // The scheduler tries again after a pause.
 		pl.queues.update(func(s *waitqueue.Desk) { s.Picture(sku, time.Now(), nil, nil, false) })
 	}
 }
@@ -287,7 +307,7 @@ func (pl *puller) pull(a waitqueue.Action) {
 		Command:  out.AppendTo(nil),
 		Deadline: began.Add(pullTimeout),
 		Final:    true,
-		Once:     true, // a retry would move more units than needed
+		Once:     true, // A retry would move more units than needed.
 		Claims:   encodeClaims(a),
 		Span:     span,
 		Done: func(r shardrpc.Response) {
@@ -303,21 +323,21 @@ func (pl *puller) pull(a waitqueue.Action) {
 	})
 }
 
-// All claims of a desk fit into a pull.
+// This fails to compile if a pull cannot carry as many claims as the scheduler produces.
 const _ = uint(shardrpc.MaxClaims - waitqueue.MaxClaims)
 
-// encodeClaims is what a pull is for, as other nodes read it. One for a bucket alone has an empty claim,
-// which marks it as a pull.
+// encodeClaims converts the claims of a pull to their wire type. A pull that only opens a bucket gets one empty
+// claim, because the receiver recognizes a pull by its claims.
 func encodeClaims(a waitqueue.Action) []shardrpc.Claim {
 	claims := make([]shardrpc.Claim, max(len(a.Claims), 1))
 	for i, c := range a.Claims {
-		claims[i] = shardrpc.Claim(c)
+		claims[i] = shardrpc.Claim{Parked: c.Parked, Units: c.Units}
 	}
 	return claims
 }
 
-// grantedUnits is how many units an answered pull sent. An unknown outcome counts as none: if it was
-// applied, the units arrive all the same, and the next look finds them.
+// grantedUnits returns how many units a TransferOut sent. An unknown outcome counts as zero. If the transfer was
+// applied after all, its units still arrive, and the next read finds them.
 func grantedUnits(r shardrpc.Response) allocator.Quantity {
 	var res allocator.Result
 	if r.Outcome != shardrpc.Applied || allocator.DecodeResult(r.Result, &res) != nil {

@@ -15,7 +15,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// newReserve makes a command for one line with a key of its own.
+// newReserve returns a reservation of one line, with an idempotency key that is derived from n.
 func newReserve(n int, sku allocator.SKU, q allocator.Quantity) *allocator.Reserve {
 	r := &allocator.Reserve{Body: 1, Lines: []allocator.Line{{SKU: sku, Quantity: q}}}
 	r.Key[0] = 1
@@ -23,9 +23,8 @@ func newReserve(n int, sku allocator.SKU, q allocator.Quantity) *allocator.Reser
 	return r
 }
 
-// TestPullsSellToZero sells random amounts over random numbers of shards while
-// calls between shards get lost: never a refusal while units that could serve
-// it are anywhere, and single units end at exactly zero.
+// TestPullsSellToZero sells out a SKU on 1 to 16 shards while messages between shards are lost. Every unit must be
+// sold, so no request may be rejected while another shard still has units.
 func TestPullsSellToZero(t *testing.T) {
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
@@ -41,63 +40,62 @@ func TestPullsSellToZero(t *testing.T) {
 						res, r := c.shards[i%shards].proposeAndWait(t, newReserve(i, "hot", 1), time.Minute)
 						switch {
 						case r.Outcome != shardrpc.Applied:
-							t.Errorf("%d: %v %v", i, r.Outcome, r.Reason)
+							t.Errorf("request %d returned %v (%v), want applied", i, r.Outcome, r.Reason)
 						case res.Code == allocator.CodeOK:
 							sold.Add(1)
 						case res.Code != allocator.CodeInsufficientStock:
-							t.Errorf("%d: %v", i, res.Code)
+							t.Errorf("request %d returned %v, want success or insufficient stock", i, res.Code)
 						}
 					})
 				}
 				wg.Wait()
 				c.setLoss(0)
-				<-time.After(time.Second) // for acknowledgements under way
+				<-time.After(time.Second) // Let the acknowledgements arrive.
 				available, reserved, inTransit := c.totalLevels("hot")
 				if sold.Load() != int64(units) || reserved != units || available != 0 || inTransit != 0 {
-					t.Errorf("%d units: sold %d, reserved %d, available %d, in transit %d", units, sold.Load(), reserved, available, inTransit)
+					t.Errorf("%d units: sold %d, reserved %d, available %d, in transit %d; want all units sold and reserved",
+						units, sold.Load(), reserved, available, inTransit)
 				}
 			})
 		})
 	}
 }
 
-// TestOneRequestPullsFromAllShards asks for every unit there is, which lie on 16
-// shards, and then for one more.
+// TestOneRequestPullsFromAllShards requests one unit more than a cluster of 16 shards has, and then all its units.
 func TestOneRequestPullsFromAllShards(t *testing.T) {
 	runCluster(t, 16, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, "wide", 40)
 		res, _ := c.shards[3].proposeAndWait(t, newReserve(1, "wide", 41), time.Minute)
 		if res.Code != allocator.CodeInsufficientStock || res.Available != 40 || res.Requested != 41 {
-			t.Errorf("41 of 40: %+v", res)
+			t.Errorf("a request for 41 of 40 units returned %+v, want insufficient stock with 40 available", res)
 		}
 		res, r := c.shards[3].proposeAndWait(t, newReserve(2, "wide", 40), time.Minute)
 		if res.Code != allocator.CodeOK {
-			t.Errorf("40 of 40: %+v %+v", r, res)
+			t.Errorf("a request for all 40 units returned %+v with result %+v, want success", r, res)
 		}
 	})
 }
 
-// TestUnknownSKUIsCheckedAtAnchor tells a SKU that is only unknown here from one
-// that does not exist, and opens the bucket for a policy with no stock left.
+// TestUnknownSKUIsCheckedAtAnchor checks that every shard distinguishes a nonexistent SKU from a sold-out SKU that
+// has no bucket in that shard yet.
 func TestUnknownSKUIsCheckedAtAnchor(t *testing.T) {
 	runCluster(t, 4, 1, func(t *testing.T, c *simCluster) {
 		for i, s := range c.shards {
 			if res, _ := s.proposeAndWait(t, newReserve(i, "nowhere", 1), time.Minute); res.Code != allocator.CodeSKUNotFound {
-				t.Errorf("shard %d: %v", i, res.Code)
+				t.Errorf("shard %d returned %v for a nonexistent SKU, want SKU not found", i, res.Code)
 			}
 		}
 		c.createSKU(t, "empty", 0)
 		for i, s := range c.shards {
 			if res, _ := s.proposeAndWait(t, newReserve(10+i, "empty", 1), time.Minute); res.Code != allocator.CodeInsufficientStock {
-				t.Errorf("shard %d: %v", i, res.Code)
+				t.Errorf("shard %d returned %v for a SKU without stock, want insufficient stock", i, res.Code)
 			}
 		}
 	})
 }
 
-// TestUnreachableStockIsNotSoldOut asks for units that lie only behind a shard
-// that can't be reached: that is not a refusal but an outage that names it. The
-// units are sold when the shard is back.
+// TestUnreachableStockIsNotSoldOut requests a unit that only an unreachable shard has. The response must name that
+// shard instead of reporting the SKU as sold out. The unit must sell once the shard is back.
 func TestUnreachableStockIsNotSoldOut(t *testing.T) {
 	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
 		anchor := allocator.Anchor("far", 2)
@@ -106,16 +104,15 @@ func TestUnreachableStockIsNotSoldOut(t *testing.T) {
 		c.shards[anchor].setDown(true)
 		_, r := home.proposeAndWait(t, newReserve(1, "far", 1), time.Second)
 		if r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonStockUnreachable || r.Shard != anchor {
-			t.Errorf("%+v", r)
+			t.Errorf("the request returned %+v, want not applied because shard %d is unreachable", r, anchor)
 		}
 		c.shards[anchor].setDown(false)
 		if res, _ := home.proposeAndWait(t, newReserve(2, "far", 1), time.Second); res.Code != allocator.CodeOK {
-			t.Errorf("%v", res.Code)
+			t.Errorf("a request after the outage returned %v, want success", res.Code)
 		}
 	})
 }
 
-// TestQueuedRequestGetsResponseWhenLeadershipEnds leaves nobody waiting.
 func TestQueuedRequestGetsResponseWhenLeadershipEnds(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -127,14 +124,13 @@ func TestQueuedRequestGetsResponseWhenLeadershipEnds(t *testing.T) {
 		time.AfterFunc(time.Second, cancel)
 		_, r := c.shards[1-anchor].proposeAndWait(t, newReserve(1, "far", 1), time.Minute)
 		if r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonNotLeader {
-			t.Errorf("%+v", r)
+			t.Errorf("the queued request returned %+v, want not applied because the replica does not lead", r)
 		}
 	})
 }
 
-// TestTransfersSurviveLoss moves units around at random while half of all calls
-// are lost in one of the two ways: nothing is lost or doubled, and everything
-// arrives once the network is well again.
+// TestTransfersSurviveLoss makes random transfers while half of all requests and responses are lost. No unit may be
+// lost or duplicated, and all units must arrive once the network recovers.
 func TestTransfersSurviveLoss(t *testing.T) {
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
@@ -154,16 +150,16 @@ func TestTransfersSurviveLoss(t *testing.T) {
 				<-time.After(10 * time.Second)
 				available, _, inTransit := c.totalLevels("moving")
 				if balance := c.balance(t, "moving"); available != 1000 || inTransit != 0 || !balance.Balanced {
-					t.Errorf("available %d, in transit %d: %+v", available, inTransit, balance)
+					t.Errorf("got %d available units, %d in transit and the balance %+v, want 1000, 0 and balanced stock",
+						available, inTransit, balance)
 				}
 			})
 		})
 	}
 }
 
-// TestCartIsRejectedForTheRightReason asks for a SKU that is known here and short
-// everywhere, together with one that is not known here. Whether there is such a
-// SKU decides first.
+// TestCartIsRejectedForTheRightReason combines a line that is out of stock with a SKU that has no bucket in the
+// home shard. If that SKU does not exist, the rejection must say so instead of reporting the shortage.
 func TestCartIsRejectedForTheRightReason(t *testing.T) {
 	runCluster(t, 4, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, "few", 4)
@@ -176,7 +172,7 @@ func TestCartIsRejectedForTheRightReason(t *testing.T) {
 			return res
 		}
 		if res := cart(1, "nowhere"); res.Code != allocator.CodeSKUNotFound || res.SKU != "nowhere" {
-			t.Errorf("with a SKU that does not exist: %v of %s", res.Code, res.SKU)
+			t.Errorf("a cart with a nonexistent SKU returned %v for %s, want SKU not found for that SKU", res.Code, res.SKU)
 		}
 		res := cart(2, "other")
 		if res.Code != allocator.CodeInsufficientStock || res.SKU != "few" || res.Requested != 5 || res.Available != 4 {
@@ -185,10 +181,9 @@ func TestCartIsRejectedForTheRightReason(t *testing.T) {
 	})
 }
 
-// TestShardsDoNotSwapUnitsForever lets two shards that hold half of it each serve a
-// request for everything: one gets it, the other is refused. With delays that are
-// nearly equal the two stay in step unless they take care not to. In a cart the
-// halves are units of different SKUs.
+// TestShardsDoNotSwapUnitsForever has two shards each request the whole stock, first of one SKU and then of a cart
+// of two. One request must succeed, and the other must be rejected. With nearly equal delays, the shards would swap
+// units in lockstep if wound-wait did not prevent it.
 func TestShardsDoNotSwapUnitsForever(t *testing.T) {
 	for _, jitter := range []time.Duration{4 * time.Millisecond, 200 * time.Microsecond, 20 * time.Microsecond, 1} {
 		for seed := range uint64(25) {
@@ -202,7 +197,7 @@ func TestShardsDoNotSwapUnitsForever(t *testing.T) {
 					c.createSKU(t, cart[1].SKU, 1)
 					for _, lines := range [][]allocator.Line{one, cart} {
 						if sold := c.reserveOnAllShards(t, lines); sold != 1 {
-							t.Errorf("%v was sold %d times", lines, sold)
+							t.Errorf("%v was sold %d times, want once", lines, sold)
 						}
 					}
 				})
@@ -211,8 +206,8 @@ func TestShardsDoNotSwapUnitsForever(t *testing.T) {
 	}
 }
 
-// reserveOnAllShards asks every shard for the same lines at once, and returns how many got
-// them. The others must be refused for lack of stock, and nobody be left waiting.
+// reserveOnAllShards requests the same lines from every shard at once, and returns how many requests succeeded. The
+// others must be rejected as out of stock before their deadline.
 func (c *simCluster) reserveOnAllShards(t *testing.T, lines []allocator.Line) (sold int64) {
 	t.Helper()
 	var won atomic.Int64
@@ -224,11 +219,11 @@ func (c *simCluster) reserveOnAllShards(t *testing.T, lines []allocator.Line) (s
 			res, resp := s.proposeAndWait(t, r, 2*time.Second)
 			switch {
 			case resp.Outcome != shardrpc.Applied:
-				t.Errorf("shard %d: %v %v", i, resp.Outcome, resp.Reason)
+				t.Errorf("shard %d returned %v (%v), want applied", i, resp.Outcome, resp.Reason)
 			case res.Code == allocator.CodeOK:
 				won.Add(1)
 			case res.Code != allocator.CodeInsufficientStock:
-				t.Errorf("shard %d: %v", i, res.Code)
+				t.Errorf("shard %d returned %v, want success or insufficient stock", i, res.Code)
 			}
 		})
 	}

@@ -14,7 +14,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// readCountingCluster counts how often all shards are asked what they have.
+// readCountingCluster counts the reads of all shards.
 type readCountingCluster struct {
 	Cluster
 	reads *atomic.Int64
@@ -42,12 +42,12 @@ func TestRejectedCartsShareReads(t *testing.T) {
 		carts.Wait()
 	}, func(_ *simShard, cfg *Config) { cfg.Cluster = readCountingCluster{cfg.Cluster, &n} })
 	if n.Load() == 0 || n.Load() > 2 {
-		t.Errorf("all shards were asked %d times", n.Load())
+		t.Errorf("got %d reads of all shards, want 1 or 2", n.Load())
 	}
 }
 
-// TestStockAtTheAnchorNeedsNoRead sells carts of three of many SKUs from all shards. Their anchors have the units, so
-// nobody asks all shards, which is what makes an ordinary catalogue slow.
+// TestStockAtTheAnchorNeedsNoRead sells carts of three random SKUs through all shards. The anchors have enough
+// units, so no leader may read all shards, which would make a large catalog slow.
 func TestStockAtTheAnchorNeedsNoRead(t *testing.T) {
 	const skus, buyers, carts = 200, 8, 20
 	var n atomic.Int64
@@ -67,7 +67,7 @@ func TestStockAtTheAnchorNeedsNoRead(t *testing.T) {
 						cmd.Lines = append(cmd.Lines, allocator.Line{SKU: sku, Quantity: 1})
 					}
 					if res, got := c.shards[r.IntN(6)].proposeAndWait(t, cmd, time.Minute); res.Code != allocator.CodeOK {
-						t.Errorf("%v %v", got.Reason, res.Code)
+						t.Errorf("a cart returned reason %v and code %v, want success", got.Reason, res.Code)
 					}
 				}
 			})
@@ -75,6 +75,6 @@ func TestStockAtTheAnchorNeedsNoRead(t *testing.T) {
 		wg.Wait()
 	}, func(_ *simShard, cfg *Config) { cfg.Cluster = readCountingCluster{cfg.Cluster, &n} })
 	if n.Load() > 0 {
-		t.Errorf("all shards were asked %d times", n.Load())
+		t.Errorf("got %d reads of all shards, want 0", n.Load())
 	}
 }

@@ -26,8 +26,9 @@ const (
 	maxQueuedReadRequests = 65_536
 )
 
-// Reader combines the cross-shard stock reads of all shard leaders on a node into batches. It is safe for concurrent
-// use. Each running read has one goroutine, which ends after lateReadTimeout or with the Reader's context.
+// BatchReader combines the cross-shard stock reads of all shard leaders on a node into batches. It is safe for
+// concurrent use. Each running read has one goroutine, which ends after lateReadTimeout or with the BatchReader's
+// context.
 type Reader struct {
 	ctx          context.Context
 	cluster      Cluster
@@ -36,9 +37,9 @@ type Reader struct {
 	mu             sync.Mutex                   // guards the following fields
 	queue          []*readBatch                 // batches that have not started, oldest first
 	batchBySKU     map[allocator.SKU]*readBatch // the queued batch that contains a SKU
-	queuedRequests int                          // requests in the queue
-	activeReads    int                          // see maxActiveReads
-	lateReads      int                          // see maxLateReads
+	queuedRequests int
+	activeReads    int // see maxActiveReads
+	lateReads      int // see maxLateReads
 	lastStart      time.Time
 	timer          *time.Timer // starts the next batch; nil until a batch has to wait
 }
@@ -47,8 +48,8 @@ type Reader struct {
 type readRequest struct {
 	sku    allocator.SKU
 	strong bool // The read must be linearizable.
-	// done is called once, at most slowReadTimeout after the read has started. The result lists the shards that have not
-	// responded by then as missing. The read started at asOf, which is after the request was queued.
+	// done is called once, at most slowReadTimeout after the read has started. The result lists the shards that
+	// have not responded by then as missing. The read started at asOf, which is after the request was queued.
 	done func(asOf time.Time, stock shardrpc.Gathered)
 	// doneLate is called after done if the missing shards respond after all. It may be nil.
 	doneLate func(asOf time.Time, stock shardrpc.Gathered)
@@ -61,7 +62,7 @@ type readBatch struct {
 	strong   bool
 }
 
-// NewReader creates a Reader that works until ctx ends.
+// NewBatchReader creates a BatchReader that works until ctx ends.
 func NewReader(ctx context.Context, cluster Cluster, activeShards func() int) *Reader {
 	return &Reader{ctx: ctx, cluster: cluster, activeShards: activeShards, batchBySKU: make(map[allocator.SKU]*readBatch)}
 }

@@ -11,9 +11,11 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// rejectOutOfStock rejects a request for which all shards together have too little stock of the SKU that res names. The
-// rejection of a cart also lists its other short lines, as far as they can be determined within slowReadTimeout.
-func (f *Stock) rejectOutOfStock(needs []waitqueue.Need, res allocator.Result, deadline time.Time, respond func(shardrpc.Response)) {
+// rejectOutOfStock rejects a request for which all shards together have too little stock of the SKU that res names.
+// The rejection of a cart also lists its other short lines, as far as they can be determined within slowReadTimeout.
+func (f *Stock) rejectOutOfStock(
+	needs []waitqueue.Need, res allocator.Result, deadline time.Time, respond func(shardrpc.Response),
+) {
 	if len(needs) < 2 || res.Code != allocator.CodeInsufficientStock {
 		respond(f.responseWithoutLog(res))
 		return
@@ -105,7 +107,8 @@ func (c *cartRejection) finish() {
 	c.respond(result)
 }
 
-// shortageIn is a shortage if all shards together have too few units; else it is empty.
+// shortageIn returns the shortage of a line according to cut. It returns the zero value if all shards together have
+// enough units.
 func shortageIn(n waitqueue.Need, cut allocator.Cut) (s allocator.Shortage) {
 	if units := cut.Units(); units < n.Quantity {
 		s = allocator.Shortage{SKU: n.SKU, Requested: n.Quantity, Available: units, Known: true}

@@ -23,35 +23,36 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// simCluster is a cluster of real state machines and their leaders' stocks, without Raft and without a
-// network, for use in virtual time. Commands are applied after random delays; calls between shards are
-// lost before or after they were applied with probability loss.
+// simCluster is a cluster of real ledgers and Frontends that runs in virtual time, without Raft or a network.
+// Commands are applied after random delays. Each request and each response between shards is lost with the
+// probability loss.
 type simCluster struct {
 	shards []*simShard
-	jitter time.Duration // how far apart delays are
+	jitter time.Duration // the range over which delays vary
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the following fields
 	loss float64
 	rand *rand.Rand
 
-	barriers int // what strong looks cost
+	barriers int // the barriers that linearizable reads have cost
 }
 
-// simShard is one shard: the Replica of its Stock.
+// simShard is one shard of a simCluster. It implements Replica.
 type simShard struct {
-	cluster   *simCluster
-	shard     allocator.ShardID
-	frontend  *Stock
-	intercept func(*raftfsm.Item) bool // takes commands out of the log; nil: none
-	full      atomic.Bool              // there is no room for more reservations
+	cluster  *simCluster
+	shard    allocator.ShardID
+	frontend *Stock
+	// If intercept is set and returns true for an item, the item is not applied.
+	intercept func(*raftfsm.Item) bool
+	full      atomic.Bool // There is no memory for more reservations.
 
 	mu        sync.Mutex
 	state     *ledger.State
 	nextApply chan struct{} // closed when the next command has been applied
-	down      bool          // not reachable from other shards
+	down      bool          // Other shards cannot reach this one.
 }
 
-// configOption changes how the stock of a shard is made.
+// configOption changes a shard or its Config before the Frontend is created.
 type configOption func(s *simShard, cfg *Config)
 
 func newSimCluster(t *testing.T, ctx context.Context, shards int, seed uint64, options ...configOption) *simCluster {
@@ -69,8 +70,14 @@ func newSimCluster(t *testing.T, ctx context.Context, shards int, seed uint64, o
 	}
 	for _, s := range c.shards {
 		cfg := Config{
-			Shard: s.shard, Selling: func() int { return shards }, Anchors: func() int { return shards }, Replica: s, Cluster: c, Levels: (*levels.Table)(nil),
-			Metrics: metrics, Log: slog.New(slog.DiscardHandler),
+			Shard:   s.shard,
+			Selling: func() int { return shards },
+			Anchors: func() int { return shards },
+			Replica: s,
+			Cluster: c,
+			Levels:  (*levels.Table)(nil),
+			Metrics: metrics,
+			Log:     slog.New(slog.DiscardHandler),
 		}
 		for _, o := range options {
 			o(s, &cfg)
@@ -81,7 +88,7 @@ func newSimCluster(t *testing.T, ctx context.Context, shards int, seed uint64, o
 	for _, s := range c.shards {
 		go s.frontend.Run(ctx)
 	}
-	synctest.Wait() // they lead
+	synctest.Wait() // All shards now lead.
 	return c
 }
 
@@ -95,28 +102,28 @@ func runCluster(t *testing.T, shards int, seed uint64, f func(t *testing.T, c *s
 	})
 }
 
-// drawLoss draws whether something gets lost.
+// drawLoss randomly decides whether a message is lost.
 func (c *simCluster) drawLoss() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.rand.Float64() < c.loss
 }
 
-// setLoss changes the probability that something gets lost.
+// setLoss sets the probability that a message is lost.
 func (c *simCluster) setLoss(loss float64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.loss = loss
 }
 
-// drawDelay draws how long a commit or a hop takes.
+// drawDelay returns a random duration for a commit or a network hop.
 func (c *simCluster) drawDelay() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return time.Millisecond + time.Duration(c.rand.Float64()*float64(c.jitter))
 }
 
-// NoRoom implements Replica.
+// CapacityRejection implements Replica.
 func (s *simShard) NoRoom() shardrpc.Reason {
 	if s.full.Load() {
 		return shardrpc.ReasonMemoryFull
@@ -159,7 +166,8 @@ func (s *simShard) apply(command []byte) raftfsm.Completion {
 	return raftfsm.Completion{Outcome: shardrpc.Applied, Result: result}
 }
 
-// logTimeLag is how far log time is behind the clock of the machine: who takes the one for the other does everything early.
+// logTimeLag is how far log time is behind the machine's clock. Code that confuses the two clocks acts much too
+// early.
 const logTimeLag = 2 * time.Hour
 
 // Now implements Replica.
@@ -182,7 +190,7 @@ func (s *simShard) Read(look func(*ledger.State)) {
 	look(s.state)
 }
 
-// Applied implements Replica.
+// NextApply implements Replica.
 func (s *simShard) Applied() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -206,7 +214,7 @@ func (s *simShard) setDown(down bool) {
 	s.down = down
 }
 
-// Propose implements Cluster: it takes a hop there and a hop back.
+// Propose implements Cluster. The request and the response each take one network hop.
 func (c *simCluster) Propose(p *shardrpc.Proposal) {
 	to := c.shards[p.Shard]
 	time.AfterFunc(c.drawDelay(), func() {
@@ -236,7 +244,7 @@ func (c *simCluster) ReadStock(ctx context.Context, query shardrpc.StockQuery) [
 	return results
 }
 
-// Buckets implements Cluster: each shard is read at another moment.
+// Buckets implements Cluster. It reads each shard at a different time.
 func (c *simCluster) Buckets(ctx context.Context, sku allocator.SKU, strong bool) (all shardrpc.Gathered) {
 	if strong {
 		c.mu.Lock()
@@ -267,7 +275,7 @@ func (c *simCluster) Buckets(ctx context.Context, sku allocator.SKU, strong bool
 	return all
 }
 
-// Exist implements Cluster: it takes a hop there and back.
+// Exist implements Cluster. It takes two network hops.
 func (c *simCluster) Exist(ctx context.Context, r shardrpc.ExistRequest) ([]bool, error) {
 	hop := time.NewTimer(2 * c.drawDelay())
 	defer hop.Stop()
@@ -302,7 +310,7 @@ func (s *simShard) propose(cmd allocator.Command, timeout, maxWait time.Duration
 	return response
 }
 
-// proposeAndWait does so and waits for the answer.
+// proposeAndWait proposes a command, and returns its decoded result and the response.
 func (s *simShard) proposeAndWait(t *testing.T, cmd allocator.Command, timeout time.Duration) (allocator.Result, shardrpc.Response) {
 	t.Helper()
 	r := <-s.propose(cmd, timeout, 0)
@@ -315,7 +323,7 @@ func (s *simShard) proposeAndWait(t *testing.T, cmd allocator.Command, timeout t
 	return res, r
 }
 
-// createSKU makes a SKU on its anchor.
+// createSKU creates a SKU at its anchor.
 func (c *simCluster) createSKU(t *testing.T, sku allocator.SKU, units allocator.Quantity) {
 	t.Helper()
 	anchor := c.shards[allocator.Anchor(sku, len(c.shards))]
@@ -323,11 +331,11 @@ func (c *simCluster) createSKU(t *testing.T, sku allocator.SKU, units allocator.
 	copy(key[1:], sku)
 	put := &allocator.PutSKU{Key: key, SKU: sku, HasOnHand: true, OnHand: units}
 	if res, _ := anchor.proposeAndWait(t, put, time.Minute); res.Code != allocator.CodeOK {
-		t.Fatalf("create %s: %v", sku, res.Code)
+		t.Fatalf("creating %s returned %v, want success", sku, res.Code)
 	}
 }
 
-// totalLevels adds up a SKU over all shards.
+// totalLevels adds up the levels of a SKU over all shards.
 func (c *simCluster) totalLevels(sku allocator.SKU) (available, reserved, inTransit allocator.Quantity) {
 	for _, s := range c.shards {
 		r := s.report(sku)
@@ -340,13 +348,13 @@ func (c *simCluster) totalLevels(sku allocator.SKU) (available, reserved, inTran
 	return available, reserved, inTransit
 }
 
-// balance audits a SKU.
+// balance reconciles the stock of a SKU over all shards.
 func (c *simCluster) balance(t *testing.T, sku allocator.SKU) allocator.Balance {
 	t.Helper()
 	return c.Buckets(t.Context(), sku, false).Cut.Balance()
 }
 
-// appliedCommands adds up the commands of all shards.
+// appliedCommands returns the number of commands that all shards together have applied.
 func (c *simCluster) appliedCommands() (sum uint64) {
 	for _, s := range c.shards {
 		s.Read(func(st *ledger.State) { sum += st.Applied() })
@@ -354,7 +362,7 @@ func (c *simCluster) appliedCommands() (sum uint64) {
 	return sum
 }
 
-// skuAnchoredAt is a name for a SKU whose anchor is the shard.
+// skuAnchoredAt returns a SKU name with the given prefix whose anchor is shard.
 func skuAnchoredAt(shard allocator.ShardID, shards int, name string) allocator.SKU {
 	for i := 0; ; i++ {
 		if sku := allocator.SKU(fmt.Sprintf("%s-%d", name, i)); allocator.Anchor(sku, shards) == shard {

@@ -8,15 +8,19 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// checkHomeAfterSplit tells why this shard does not decide a proposal since the cluster was split, and who does; ReasonNone: it
-// decides. What shard 0's leader sends on comes cleared.
-func (f *Stock) checkHomeAfterSplit(term *termState, p *shardrpc.Proposal) (reason shardrpc.Reason, home allocator.ShardID) {
+// checkHomeAfterSplit checks whether this shard may decide a proposal. A cluster split activates more shards, and can
+// change a request's home. It returns ReasonNone if this shard decides, and otherwise the reason and the shard to try.
+// A proposal that shard 0 has already redirected is always accepted. term is nil if the replica does not lead.
+func (f *Stock) checkHomeAfterSplit(
+	term *termState, p *shardrpc.Proposal,
+) (reason shardrpc.Reason, home allocator.ShardID) {
 	activeShards := f.Selling()
 	switch {
 	case !allocator.Moves(p.Command), p.Cleared:
-	case int(f.Shard) >= activeShards: // this node has not heard of the split yet
+	case int(f.Shard) >= activeShards: // This node has not learned of the split yet.
 		return shardrpc.ReasonNotReady, f.Shard
-	case term != nil && activeShards == term.anchorShards, term == nil && activeShards == f.Anchors(): // it was not split
+	case term != nil && activeShards == term.anchorShards, term == nil && activeShards == f.Anchors():
+		// The cluster has not been split.
 	default:
 		if home, moved := waitqueue.Moved(f.Shard, f.Replica.Read, f.Former, p.Command); moved {
 			return shardrpc.ReasonMoved, home
@@ -25,7 +29,8 @@ func (f *Stock) checkHomeAfterSplit(term *termState, p *shardrpc.Proposal) (reas
 	return shardrpc.ReasonNone, 0
 }
 
-// responseFor says how a command ended. What another shard decides was not applied.
+// responseFor converts the completion of a command to a response. A command whose home has moved to another shard
+// is reported as not applied. The rejection of a reused key gets the key's original reservation.
 func (f *Stock) responseFor(command []byte, c raftfsm.Completion) shardrpc.Response {
 	r := f.Replica.Response(c)
 	if r.Outcome != shardrpc.Applied {
@@ -41,7 +46,7 @@ func (f *Stock) responseFor(command []byte, c raftfsm.Completion) shardrpc.Respo
 	return r
 }
 
-// homeOf is the shard that decides a command since a split.
+// homeOf returns the shard that decides a command after a cluster split.
 func (f *Stock) homeOf(command []byte) (home allocator.ShardID) {
 	f.Replica.Read(func(st *ledger.State) { _, home = st.Decides(command) })
 	return home

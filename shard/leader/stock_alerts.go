@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// alertScanInterval is the time between two scans of alertScanBuckets buckets for SKUs whose level in this shard
-	// differs from the last reported one. Up to alertBatchSize of them are then read from all shards.
+	// alertScanInterval is the time between two scans of alertScanBuckets buckets for SKUs whose level in this
+	// shard differs from the last reported one. Up to alertBatchSize of them are then read from all shards.
 	alertScanInterval = 250 * time.Millisecond
 	alertScanBuckets  = 4096
 	alertBatchSize    = 64
@@ -26,8 +26,8 @@ const (
 	alertTimeout = time.Second
 )
 
-// stockAlerter records in the log when a SKU that this shard anchors runs low, sells out, or is back in stock. The state
-// machine then emits the event.
+// stockAlerter records in the log when a SKU that this shard anchors runs low, sells out, or is back in stock. The
+// state machine then emits the event.
 type stockAlerter struct {
 	*Stock
 	// These fields hold the bucket at which each scan continues.

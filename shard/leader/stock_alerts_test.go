@@ -10,8 +10,9 @@ import (
 	"stockade/raftfsm"
 )
 
-// TestSoldOutIsReportedOnce: the anchor tells it when the last unit is sold at another shard, and not while buyers hold it. One that
-// comes back is told a minute later, also when nothing else happens.
+// TestSoldOutIsReportedOnce checks that the anchor reports a SKU as sold out when another shard confirms its last
+// units, but not while they are only reserved. A returned unit must be reported too, even if the cluster is
+// otherwise idle.
 func TestSoldOutIsReportedOnce(t *testing.T) {
 	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 		sku, buyers := skuAnchoredAt(0, 3, "lamp"), c.shards[1]
@@ -27,22 +28,22 @@ func TestSoldOutIsReportedOnce(t *testing.T) {
 		res, _ := buyers.proposeAndWait(t, newReserve(1, sku, 4), time.Minute)
 		<-time.After(30 * time.Second)
 		if len(reported) > 0 {
-			t.Errorf("%v are left while buyers hold all", reported)
+			t.Errorf("while all units were reserved, the anchor reported the levels %v, want no report", reported)
 		}
 		buyers.proposeAndWait(t, &allocator.Confirm{ID: res.Reservation.ID}, time.Minute)
 		<-time.After(30 * time.Second)
 		if len(reported) != 1 || reported[0] != 0 {
-			t.Errorf("all are sold, and told was %v", reported)
+			t.Errorf("after all units were sold, the reported levels are %v, want [0]", reported)
 		}
 		buyers.proposeAndWait(t, &allocator.Return{ID: res.Reservation.ID, Key: allocator.Key{3}, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}, time.Minute)
 		<-time.After(2 * time.Minute)
 		if len(reported) != 2 || reported[1] != 1 {
-			t.Errorf("one has come back, and told was %v", reported)
+			t.Errorf("after one unit was returned, the reported levels are %v, want [0 1]", reported)
 		}
 	})
 }
 
-// levelReports records the levels that anchors propose for supply events.
+// levelReports records the levels that anchors propose for stock alerts.
 type levelReports struct {
 	mu     sync.Mutex
 	levels map[allocator.SKU][]allocator.Quantity

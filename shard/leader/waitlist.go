@@ -10,11 +10,14 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// The log serves a waiting list before anybody in line, of whom it knows nothing. So who joins the list while others wait in line
-// also takes a place behind these, and the log passes over that ticket until its turn there has come. If this leader goes, that ends with
-// their time.
+// The ledger does not know about wait queues, so it would serve the waitlist before any queued request. To keep the
+// order of arrival, a buyer who joins the waitlist while requests are queued also gets a position at the end of the
+// queue. The ledger skips that buyer's ticket until the position reaches the front. If the leader changes, the
+// ledger skips the ticket until the waits of those requests would have ended.
 
-// proposeWaitlistBehindQueue proposes a Wait in this way; false: nobody is in line before it, or the list is at another shard.
+// proposeWaitlistBehindQueue proposes a Wait command whose ticket stays behind the requests that are already queued
+// for its SKU. It returns false, and does nothing, for other commands, if no queued request waits for stock, if the
+// SKU's anchor is another shard, or if the shard does not use format 5 yet.
 func (a *admission) proposeWaitlistBehindQueue(p *shardrpc.Proposal) bool {
 	if allocator.CommandKind(p.Command) != allocator.KindWait {
 		return false
@@ -24,14 +27,16 @@ func (a *admission) proposeWaitlistBehindQueue(p *shardrpc.Proposal) bool {
 		return false
 	}
 	wait := command.(*allocator.Wait)
-	sku, format5 := wait.Lines[0].SKU, false
+	sku := wait.Lines[0].SKU
+	format5 := false
 	until := a.queues.latestWaitUntil(sku)
 	a.Replica.Read(func(s *ledger.State) { format5 = s.Facts() })
 	if !format5 || time.Until(until) <= 0 || allocator.Anchor(sku, a.Anchors()) != a.Shard {
 		return false
 	}
 	end := a.Replica.Now() + allocator.Millis(time.Until(until).Milliseconds())
-	wait.Behind = end/1000*1000 + 1000 // each time has the log look at the lists
+	// Round up to a second, because each distinct time makes the ledger scan the waitlists.
+	wait.Behind = end/1000*1000 + 1000
 	a.submit(p.Span, wait.AppendTo(nil), p.Deadline, func(c raftfsm.Completion) {
 		r := a.responseFor(p.Command, c)
 		a.enqueueWaitlistRelease(r.Result, until)
@@ -40,16 +45,25 @@ func (a *admission) proposeWaitlistBehindQueue(p *shardrpc.Proposal) bool {
 	return true
 }
 
-// enqueueWaitlistRelease puts who has joined a list into the line, until a time.
+// enqueueWaitlistRelease queues the command that lets a new waitlist entry receive units. The command is proposed
+// when it reaches the front of the wait queue, and waits no longer than until. result is the encoded result of the
+// Wait command.
 func (a *admission) enqueueWaitlistRelease(result []byte, until time.Time) {
 	var joined allocator.Result
-	if allocator.DecodeResult(result, &joined) != nil || joined.Replayed || joined.Reservation.Status != allocator.StatusWaiting {
+	if allocator.DecodeResult(result, &joined) != nil {
+		return
+	}
+	if joined.Replayed || joined.Reservation.Status != allocator.StatusWaiting {
 		return
 	}
 	release := &shardrpc.Proposal{
-		Command: allocator.Turn{ID: joined.Reservation.ID}.AppendTo(nil), Final: true,
-		WaitUntil: until, Deadline: until.Add(shardrpc.DefaultTimeout), Done: func(shardrpc.Response) {},
+		Command:   allocator.Turn{ID: joined.Reservation.ID}.AppendTo(nil),
+		Final:     true,
+		WaitUntil: until,
+		Deadline:  until.Add(shardrpc.DefaultTimeout),
+		Done:      func(shardrpc.Response) {},
 	}
-	oneUnit := []waitqueue.Need{{SKU: joined.Reservation.Lines[0].SKU, Quantity: 1}} // so that units can gather for it
+	// One unit is enough to release the entry, so that further units can accumulate for it on the waitlist.
+	oneUnit := []waitqueue.Need{{SKU: joined.Reservation.Lines[0].SKU, Quantity: 1}}
 	a.queues.add(&queuedRequest{Proposal: release}, waitqueue.Arrival{Needs: oneUnit, Parked: joined.At})
 }

@@ -9,7 +9,8 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// TestWaitlistAndWaitQueueShareOneOrder: people wait in line and on the list by turns. Units come one by one, and go to them in their order.
+// TestWaitlistAndWaitQueueShareOneOrder lets buyers alternately join the wait queue and the waitlist. Units arrive
+// one at a time, and must go to the buyers in order of arrival.
 func TestWaitlistAndWaitQueueShareOneOrder(t *testing.T) {
 	runClusterWithLevels(t, 1, 1, func(t *testing.T, c *simCluster) {
 		s := c.shards[0]
@@ -40,14 +41,15 @@ func TestWaitlistAndWaitQueueShareOneOrder(t *testing.T) {
 			synctest.Wait()
 			for i, has := range served {
 				if has() != (i < units) {
-					t.Fatalf("%d units have come, and number %d is served: %v", units, i+1, has())
+					t.Fatalf("after %d units, served is %v for buyer %d, want %v", units, has(), i+1, i < units)
 				}
 			}
 		}
 	})
 }
 
-// TestWaitlistBehindQueueAccumulatesUnits: what is left when those in line are served is not for newcomers, also if it is too little for the first on the list.
+// TestWaitlistBehindQueueAccumulatesUnits checks that a unit that remains after the wait queue is served is kept
+// for the waitlist, even though its first entry needs more.
 func TestWaitlistBehindQueueAccumulatesUnits(t *testing.T) {
 	runClusterWithLevels(t, 1, 1, func(t *testing.T, c *simCluster) {
 		s := c.shards[0]
@@ -62,12 +64,13 @@ func TestWaitlistBehindQueueAccumulatesUnits(t *testing.T) {
 		<-inLine
 		<-time.After(time.Second)
 		if res, _ := s.proposeAndWait(t, newReserve(3, "a", 1), time.Minute); res.Code != allocator.CodeInsufficientStock {
-			t.Errorf("a newcomer: %v", res.Code)
+			t.Errorf("a new request returned %v, want insufficient stock", res.Code)
 		}
 	})
 }
 
-// TestAnyOfAttemptsWaitConcurrently: attempts of one request for two places wait at the same time, and end when one has taken a unit.
+// TestAnyOfAttemptsWaitConcurrently lets the attempts of one any_of request wait for two locations. Both must end
+// when one of them gets a unit.
 func TestAnyOfAttemptsWaitConcurrently(t *testing.T) {
 	runClusterWithLevels(t, 1, 1, func(t *testing.T, c *simCluster) {
 		s := c.shards[0]
@@ -79,14 +82,14 @@ func TestAnyOfAttemptsWaitConcurrently(t *testing.T) {
 		<-time.After(time.Second)
 		s.proposeAndWait(t, &allocator.Restock{SKU: "b", Quantity: 1}, time.Minute)
 		if res, _ := s.proposeAndWait(t, newReserve(2, "b", 1), time.Minute); res.Code != allocator.CodeInsufficientStock {
-			t.Errorf("who came later: %v", res.Code)
+			t.Errorf("a later request returned %v, want insufficient stock", res.Code)
 		}
 		if a, b := allocator.ResultCode((<-atA).Result), allocator.ResultCode((<-atB).Result); a != allocator.CodeOK || b != allocator.CodeOK {
-			t.Errorf("the attempts: %v, %v", a, b)
+			t.Errorf("the attempts returned %v and %v, want success for both", a, b)
 		}
 		s.proposeAndWait(t, &allocator.Restock{SKU: "a", Quantity: 1}, time.Minute)
 		if available, reserved, _ := c.totalLevels("a"); available != 1 || reserved != 0 {
-			t.Errorf("of the other place %d are for sale, %d held", available, reserved)
+			t.Errorf("the other location has %d available and %d reserved units, want 1 and 0", available, reserved)
 		}
 	})
 }

@@ -12,31 +12,31 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// queuedRequest is a proposal from outside that waits in line.
+// queuedRequest is a client's proposal that is waiting for units.
 type queuedRequest struct {
 	*shardrpc.Proposal
-	lastResult allocator.Result // what the log said last; zero: it was not proposed yet
+	lastResult allocator.Result // the result of the latest log entry; zero if the request has not been proposed
 	queuedAt   time.Time
-	needs      []waitqueue.Need // when it came
-	waitSpan   *trace.Span      // nil: it is not traced
+	needs      []waitqueue.Need // what the request needed when it was queued
+	waitSpan   *trace.Span      // nil if the request is not traced
 }
 
-// waitQueues are the requests that wait for units here: a waitqueue.Desk that many may use at once. What it
-// wants done a puller does.
+// waitQueues holds the requests that wait for units in this shard. It makes a waitqueue.Scheduler safe for
+// concurrent use. The puller executes the scheduler's actions.
 type waitQueues struct {
 	*Stock
-	wake chan struct{} // there may be something to do
+	wake chan struct{} // signals the puller that the scheduler may have new actions
 
-	// inUse is false while there is no line and no SKU is scarce, so that the usual reservation does
-	// not need mu.
+	// inUse is false while no request is queued and no SKU is scarce, so that a typical reservation does not have
+	// to lock mu.
 	inUse atomic.Bool
 
-	// mu guards what follows. The state is read under it, nothing else is called.
+	// mu guards the following fields. Its holder may read the replica's state, but must not call anything else.
 	mu          sync.Mutex
 	scheduler   *waitqueue.Desk
 	scarce      waitqueue.Scarcity
-	tracedCount int  // how many of the waiting requests are traced
-	closed      bool // the term has ended
+	tracedCount int  // the number of queued requests that are traced
+	closed      bool // The leader's term has ended.
 }
 
 func newWaitQueues(s *Stock) *waitQueues {
@@ -45,13 +45,13 @@ func newWaitQueues(s *Stock) *waitQueues {
 	return w
 }
 
-// Level implements waitqueue.Local.
+// Level implements waitqueue.LocalState.
 func (w *waitQueues) Level(sku allocator.SKU) (r allocator.BucketReport) {
 	w.Replica.Read(func(s *ledger.State) { r = s.Level(sku) })
 	return r
 }
 
-// update tells the desk some news, and wakes the puller.
+// update calls change with the scheduler locked, and then wakes the puller.
 func (w *waitQueues) update(change func(*waitqueue.Desk)) {
 	w.mu.Lock()
 	change(w.scheduler)
@@ -62,17 +62,22 @@ func (w *waitQueues) update(change func(*waitqueue.Desk)) {
 	}
 }
 
-// add puts a request into the lines of the SKUs that it needs, or answers that this can't be.
+// add puts a request into the queues of the SKUs that it needs. If the request cannot be queued, add responds to it
+// with the reason.
 func (w *waitQueues) add(r *queuedRequest, a waitqueue.Arrival) {
 	r.queuedAt = time.Now()
-	r.needs, r.waitSpan = a.Needs, r.Span.Start("wait")
-	a.Request, a.At, a.Deadline, a.WaitUntil = r, r.queuedAt, r.Deadline, r.WaitUntil
+	r.needs = a.Needs
+	r.waitSpan = r.Span.Start("wait")
+	a.Request = r
+	a.At = r.queuedAt
+	a.Deadline = r.Deadline
+	a.WaitUntil = r.WaitUntil
 	a.Of, _ = allocator.ChoiceKey(r.Command)
 	var rejection *shardrpc.Response
 	w.update(func(s *waitqueue.Desk) {
 		rejection = w.enqueueLocked(s, r, a)
 		w.inUse.Store(true)
-		if a.Of != (allocator.Key{}) && w.isKeyUsed(r.Command) { // a sibling was served a moment ago
+		if a.Of != (allocator.Key{}) && w.isKeyUsed(r.Command) { // Another any_of attempt has just succeeded.
 			s.Served(a.Of)
 		}
 	})
@@ -83,7 +88,8 @@ func (w *waitQueues) add(r *queuedRequest, a waitqueue.Arrival) {
 	w.Metrics.queuedRequests.Inc()
 }
 
-// enqueueLocked has the desk take a request in; else it gives the answer to it. l.mu is held.
+// enqueueLocked adds a request to the scheduler and returns nil. If the request cannot be queued, it returns the
+// response for the request. w.mu must be held.
 func (w *waitQueues) enqueueLocked(s *waitqueue.Desk, r *queuedRequest, a waitqueue.Arrival) *shardrpc.Response {
 	var rejection shardrpc.Response
 	if w.closed {
@@ -101,20 +107,22 @@ func (w *waitQueues) enqueueLocked(s *waitqueue.Desk, r *queuedRequest, a waitqu
 	return &rejection
 }
 
-// isKeyUsed reports whether the log has something under the key of a reservation.
+// isKeyUsed reports whether the state already has a record under the idempotency key of an encoded reservation.
 func (w *waitQueues) isKeyUsed(command []byte) (known bool) {
 	w.Replica.Read(func(s *ledger.State) { _, known = s.FirstOf(command) })
 	return known
 }
 
-// onServed ends the waiting of all attempts of a reservation of which one has got units.
+// onServed handles a successful reservation. If it is an attempt of an any_of request, the other attempts stop
+// waiting for units.
 func (w *waitQueues) onServed(command []byte) {
 	if key, ok := allocator.ChoiceKey(command); ok && w.inUse.Load() {
 		w.update(func(s *waitqueue.Desk) { s.Served(key) })
 	}
 }
 
-// onIncomingTransfer tells the lines what an encoded TransferIn brings them, and gives the requests that are to be proposed now.
+// onIncomingTransfer reports the units of an encoded TransferIn to the scheduler. It returns the actions that
+// propose the requests that these units can serve.
 func (w *waitQueues) onIncomingTransfer(command []byte) (proposals []waitqueue.Action) {
 	if !w.inUse.Load() {
 		return nil
@@ -135,7 +143,7 @@ func (w *waitQueues) onIncomingTransfer(command []byte) (proposals []waitqueue.A
 	return proposals
 }
 
-// recordDeparture notes that a request waits no longer.
+// recordDeparture updates the metrics and the trace of a request that has left the queues.
 func (w *waitQueues) recordDeparture(r *queuedRequest) {
 	w.Metrics.recordDeparture(r.queuedAt)
 	if r.waitSpan == nil {
@@ -147,8 +155,8 @@ func (w *waitQueues) recordDeparture(r *queuedRequest) {
 	w.tracedCount--
 }
 
-// firstWaitSpan is the span to which a pull of a SKU is added as a step. A pull is for all who wait, so that is the wait of
-// the first request that is traced; nil: none is.
+// firstWaitSpan returns the span of the oldest traced request in a SKU's queue, or nil if there is none. A pull
+// serves the whole queue, but is traced only as a child of this span.
 func (w *waitQueues) firstWaitSpan(sku allocator.SKU) *trace.Span {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -163,18 +171,19 @@ func (w *waitQueues) firstWaitSpan(sku allocator.SKU) *trace.Span {
 	return nil
 }
 
-// requeue puts a request back to its place, which the log found short of units once more. False: the
-// term has ended.
+// requeue makes a proposed request wait again in its old position, because the log found too few units for it. It
+// returns false if the term has ended.
 func (w *waitQueues) requeue(id waitqueue.ID, needs []waitqueue.Need, policyUnchecked bool) (ok bool) {
 	w.update(func(s *waitqueue.Desk) {
-		if ok = !w.closed; ok {
+		ok = !w.closed
+		if ok {
 			s.Short(id, needs, policyUnchecked)
 		}
 	})
 	return ok
 }
 
-// onLevelsChanged tells that levels of other shards have changed.
+// onLevelsChanged notifies the scheduler that the levels of SKUs have changed in other shards.
 func (w *waitQueues) onLevelsChanged(skus []allocator.SKU) {
 	if !w.inUse.Load() {
 		return
@@ -186,21 +195,21 @@ func (w *waitQueues) onLevelsChanged(skus []allocator.SKU) {
 	})
 }
 
-// onApplied tells the desk which buckets have changed here.
+// onApplied lets the scheduler find the buckets that newly applied log entries have changed.
 func (w *waitQueues) onApplied() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.Replica.Read(func(s *ledger.State) { w.scheduler.Applied(s.LevelMark) })
 }
 
-// step asks the desk what is to be done.
+// step returns the scheduler's next actions, and the time at which step must be called again.
 func (w *waitQueues) step() ([]waitqueue.Action, time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.scheduler.Step(time.Now())
 }
 
-// checkEmpty reports whether nobody waits.
+// checkEmpty reports whether no request is queued. If no SKU is scarce either, it clears inUse.
 func (w *waitQueues) checkEmpty() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -211,7 +220,8 @@ func (w *waitQueues) checkEmpty() bool {
 	return empty
 }
 
-// close ends the lines with the term, and gives the requests that the log will not answer.
+// close closes the queues at the end of the term. It returns the requests that are not in the log, to which the
+// caller must respond.
 func (w *waitQueues) close() []any {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -219,22 +229,24 @@ func (w *waitQueues) close() []any {
 	return w.scheduler.Close()
 }
 
-// grant decides how much of what another shard pulls it gets; false: nothing.
+// grant decides how many units another shard gets for its pull. It returns false if there is nothing to send.
 func (w *waitQueues) grant(pull waitqueue.Asked) (allocator.Quantity, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.scheduler.Give(pull)
 }
 
-// planDistribution plans the distribution of a SKU. See waitqueue.Desk.Distribute.
-func (w *waitQueues) planDistribution(sku allocator.SKU, reports allocator.Cut, now allocator.Millis, maxNewBuckets int) waitqueue.Distribution {
+// planDistribution plans the distribution of a SKU. See waitqueue.Scheduler.Distribute.
+func (w *waitQueues) planDistribution(
+	sku allocator.SKU, reports allocator.Cut, now allocator.Millis, maxNewBuckets int,
+) waitqueue.Distribution {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.scheduler.Distribute(sku, reports, now, maxNewBuckets)
 }
 
-// queueLenDuring counts who waits for a SKU, and looks at something meanwhile: nobody joins or leaves the
-// line until look returns.
+// queueLenDuring calls read and returns the length of a SKU's queue at that moment. No request joins or leaves the
+// queue until read returns.
 func (w *waitQueues) queueLenDuring(sku allocator.SKU, read func()) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -242,22 +254,23 @@ func (w *waitQueues) queueLenDuring(sku allocator.SKU, read func()) int {
 	return w.scheduler.Waiting(sku)
 }
 
-// hasClaim reports whether a waiting request has a claim on the units of a SKU. See waitqueue.Desk.Claimed.
+// hasClaim reports whether a queued request has a claim on the units of a SKU. See waitqueue.Scheduler.HasClaim.
 func (w *waitQueues) hasClaim(sku allocator.SKU) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.scheduler.Claimed(sku)
 }
 
-// latestWaitUntil is until when somebody waits in line for units of a SKU to come back; zero: nobody does.
+// latestWaitUntil returns the latest time until which a queued request waits for a SKU to be back in stock. It
+// returns the zero time if no request does.
 func (w *waitQueues) latestWaitUntil(sku allocator.SKU) time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.scheduler.LastWait(sku)
 }
 
-// markScarce remembers that somebody was refused a SKU: for a while requests for it are looked at
-// before the log.
+// markScarce records that a request for a SKU was rejected as out of stock. For a while, admission then predicts
+// the outcome of requests for that SKU before proposing them.
 func (w *waitQueues) markScarce(sku allocator.SKU) {
 	w.Levels.Want(sku)
 	w.mu.Lock()
@@ -266,8 +279,7 @@ func (w *waitQueues) markScarce(sku allocator.SKU) {
 	w.inUse.Store(true)
 }
 
-// queuedOrScarce reports whether anybody waits for a SKU of a reservation, and whether one was refused
-// lately.
+// queuedOrScarce reports whether any SKU of a reservation has a wait queue, and whether any was recently sold out.
 func (w *waitQueues) queuedOrScarce(preview *ledger.Preview) (hasQueue, scarce bool) {
 	if !w.inUse.Load() {
 		return false, false

@@ -10,47 +10,48 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// sendTimeHistory is how many polls of a stream are remembered with the time when they were sent. An
-// answer that proves less than the oldest, from more than half a second ago, is of no use.
-const sendTimeHistory = 64
+// maxRecordedSendTimes is the number of recent polls whose send times a stream stores. The oldest is more than half a
+// second old, so a reply that is only complete as of an earlier poll is useless.
+const maxRecordedSendTimes = 64
 
-// levelCache has the levels of all shards. Those of one shard always come from one stream: a leader
-// tells what has changed since its own last answer, so answers of two leaders can't be mixed. When
-// two streams have levels of a shard, those that are complete as of the later time count.
+// levelCache holds the levels of the tracked SKUs in all shards. The levels of one shard always come from a single
+// stream. A leader reports only the changes since its own last reply, so the replies of two leaders cannot be
+// mixed. If two streams report the same shard, the cache uses the one that is complete as of the later time.
 type levelCache struct {
-	asOf  atomic.Int64  // instant as of which all shards in use are complete; only use sets it back
-	epoch atomic.Uint64 // grows, under mu, when another stream's levels of a shard count
+	// All active shards are complete as of this instant. Only setActiveShards lowers it.
+	asOf  atomic.Int64
+	epoch atomic.Uint64 // Incrementing epoch, under mu, invalidates all views.
 
 	mu           sync.Mutex
-	shards       []*shardCache // what counts, by shard; nil: nothing yet
-	activeShards int           // so many of them have stock, the first ones
+	shards       []*shardCache // the levels in use, by shard; nil until a stream has reported the shard
+	activeShards int           // The active shards are those with the lowest IDs.
 }
 
-// setActiveShards says how many shards are in use.
+// setActiveShards sets the number of active shards. A change invalidates all views.
 func (c *levelCache) setActiveShards(shards int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.activeShards != shards {
 		c.activeShards = shards
-		c.asOf.Store(0) // before the next view, see Table.lookup
+		c.asOf.Store(0) // This must precede the next view. See Table.lookup.
 		c.epoch.Add(1)
 		c.updateAsOf()
 	}
 }
 
-// shardCache is what one stream told of one shard. Guarded by board.mu. When the stream ends, or
-// its node no longer leads the shard, it stays as it is.
+// shardCache holds the levels that one stream has reported for one shard. It is guarded by levelCache.mu. It keeps
+// its contents when the stream ends or its node stops leading the shard.
 type shardCache struct {
-	asOf    instant // complete as of; 0: not known
+	asOf    instant // The reports are complete as of this instant, which is 0 if unknown.
 	reports map[allocator.SKU]*allocator.BucketReport
 }
 
-// streamState is one stream with all that it told. shards is guarded by board.mu; the rest is the
-// poller's.
+// streamState is the subscriber's state of the stream to one node. levelCache.mu guards shards. The other fields
+// belong to the poller's goroutine.
 type streamState struct {
-	shards       map[allocator.ShardID]*shardCache // those that its node leads
-	sendTimes    [sendTimeHistory]instant          // by poll, modulo
-	lastPoll     uint64                            // number of the last poll
+	shards       map[allocator.ShardID]*shardCache // the shards that the node leads
+	sendTimes    [maxRecordedSendTimes]instant     // indexed by poll number modulo maxRecordedSendTimes
+	lastPoll     uint64                            // the number of the last poll
 	subscription subscription
 }
 
@@ -61,22 +62,22 @@ func newStreamState() *streamState {
 	}
 }
 
-// recordPoll numbers a poll that is sent now.
+// recordPoll records that a poll is sent now, and returns its number.
 func (s *streamState) recordPoll(now instant) uint64 {
 	s.lastPoll++
-	s.sendTimes[s.lastPoll%sendTimeHistory] = now
+	s.sendTimes[s.lastPoll%maxRecordedSendTimes] = now
 	return s.lastPoll
 }
 
-// sentAt is when a poll was sent; 0: not known.
+// sentAt returns when a poll was sent. It returns 0 if the number is invalid or too old.
 func (s *streamState) sentAt(poll uint64) instant {
-	if poll == 0 || poll > s.lastPoll || s.lastPoll-poll >= sendTimeHistory {
+	if poll == 0 || poll > s.lastPoll || s.lastPoll-poll >= maxRecordedSendTimes {
 		return 0
 	}
-	return s.sendTimes[poll%sendTimeHistory]
+	return s.sendTimes[poll%maxRecordedSendTimes]
 }
 
-// dropSKUs drops SKUs that the stream no longer tells of.
+// dropSKUs removes the reports of SKUs that a stream has unsubscribed from.
 func (c *levelCache) dropSKUs(state *streamState, skus []allocator.SKU) {
 	if len(skus) == 0 {
 		return
@@ -91,9 +92,11 @@ func (c *levelCache) dropSKUs(state *streamState, skus []allocator.SKU) {
 	c.epoch.Add(1)
 }
 
-// applyReply notes an answer. It gives the SKUs whose levels changed by it; all: any may have. The
-// levels are in place before asOf says so.
-func (c *levelCache) applyReply(state *streamState, reply shardrpc.LevelsReply, find func(allocator.SKU) *trackedSKU) (changed []allocator.SKU, allChanged bool) {
+// applyReply stores the levels of a reply, and returns the tracked SKUs that changed. allChanged is true if the cache
+// switched to this stream for a shard, so that any SKU may have changed. The levels are stored before asOf advances.
+func (c *levelCache) applyReply(
+	state *streamState, reply shardrpc.LevelsReply, find func(allocator.SKU) *trackedSKU,
+) (changed []allocator.SKU, allChanged bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	led := make(map[allocator.ShardID]*shardCache, len(reply.Shards))
@@ -113,7 +116,8 @@ func (c *levelCache) applyReply(state *streamState, reply shardrpc.LevelsReply, 
 		case current == sc:
 			changed = invalidateViews(changed, levels.Changed, find)
 		case sc.asOf > 0 && (current == nil || sc.asOf > current.asOf):
-			c.shards[levels.Shard], allChanged = sc, true
+			c.shards[levels.Shard] = sc
+			allChanged = true
 		}
 	}
 	state.shards = led
@@ -124,7 +128,8 @@ func (c *levelCache) applyReply(state *streamState, reply shardrpc.LevelsReply, 
 	return changed, allChanged
 }
 
-// storeReports notes reports. Each is copied: in the reply they share one piece of memory.
+// storeReports stores the reports of subscribed SKUs. It copies each report, so that one report does not keep the
+// memory of the whole reply alive.
 func (sc *shardCache) storeReports(reports []allocator.BucketReport, subscribed map[allocator.SKU]bool) {
 	for i := range reports {
 		if r := reports[i]; subscribed[r.SKU] {
@@ -133,9 +138,11 @@ func (sc *shardCache) storeReports(reports []allocator.BucketReport, subscribed 
 	}
 }
 
-// invalidateViews has the views of reported SKUs made anew, and adds the SKUs to changed. board.mu is
-// held.
-func invalidateViews(changed []allocator.SKU, reports []allocator.BucketReport, find func(allocator.SKU) *trackedSKU) []allocator.SKU {
+// invalidateViews invalidates the views of the reported SKUs that are tracked, and appends those SKUs to changed.
+// levelCache.mu must be held.
+func invalidateViews(
+	changed []allocator.SKU, reports []allocator.BucketReport, find func(allocator.SKU) *trackedSKU,
+) []allocator.SKU {
 	for i := range reports {
 		if tracked := find(reports[i].SKU); tracked != nil {
 			tracked.version.Add(1)
@@ -145,7 +152,8 @@ func invalidateViews(changed []allocator.SKU, reports []allocator.BucketReport, 
 	return changed
 }
 
-// updateAsOf notes as of when all shards in use are complete. b.mu is held.
+// updateAsOf sets asOf to the instant as of which all active shards are complete. It does nothing while an active
+// shard has no levels. c.mu must be held.
 func (c *levelCache) updateAsOf() {
 	var oldest instant
 	for i, sc := range c.shards[:c.activeShards] {
@@ -159,17 +167,17 @@ func (c *levelCache) updateAsOf() {
 	c.asOf.Store(int64(oldest))
 }
 
-// skuView is what follows from the levels of one SKU, computed when somebody first asks after they
-// changed. It is never changed.
+// skuView holds the levels of one SKU in all shards, and the values derived from them. It is computed on the first
+// lookup after the levels change, and is immutable afterwards.
 type skuView struct {
 	version, epoch  uint64
-	cut             allocator.Cut // nil: not all shards have told
-	canReject       bool          // a refusal may rest on units
+	cut             allocator.Cut // nil if the level of an active shard is unknown
+	canReject       bool          // The cut may justify a rejection.
 	units           allocator.Quantity
-	shardsWithStock []ShardStock // the richest first
+	shardsWithStock []ShardStock // sorted by available units, highest first
 }
 
-// viewOf gives the view of a SKU, up to date.
+// viewOf returns the current view of a SKU, and rebuilds the view if it has been invalidated.
 func (c *levelCache) viewOf(tracked *trackedSKU) *skuView {
 	if v := tracked.view.Load(); v != nil && v.version == tracked.version.Load() && v.epoch == c.epoch.Load() {
 		return v
@@ -180,7 +188,8 @@ func (c *levelCache) viewOf(tracked *trackedSKU) *skuView {
 	return v
 }
 
-// buildView gathers the reports of a SKU.
+// buildView creates a view with the reports of a SKU from all active shards. The caller computes the derived
+// values.
 func (c *levelCache) buildView(tracked *trackedSKU) *skuView {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// TestCacheAcceptsAnyReply gives a board of two shards whatever a node may say: levels are never
-// newer than the last poll, and what is shown has each shard once.
+// TestCacheAcceptsAnyReply applies arbitrary replies to a cache of two shards. The levels must never be newer than
+// the last poll, and a cut must contain each shard exactly once.
 func TestCacheAcceptsAnyReply(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := levelCache{shards: make([]*shardCache, 2), activeShards: 2}
@@ -26,10 +26,10 @@ func TestCacheAcceptsAnyReply(t *testing.T) {
 				return nil
 			})
 			if at := instant(b.asOf.Load()); at < 0 || at > now+1 {
-				t.Fatalf("as of %d after a poll at %d", at, now+1)
+				t.Fatalf("asOf is %d, want 0 to %d, the time of the last poll", at, now+1)
 			}
 			if v := b.viewOf(w); v.cut != nil && !v.cut.Complete(2) {
-				t.Fatalf("a cut of %+v", v.cut)
+				t.Fatalf("the cut is %+v, want one report for each of 2 shards", v.cut)
 			}
 		}
 	})

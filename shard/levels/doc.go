@@ -1,10 +1,10 @@
-// Package levels tells how much each shard has of a SKU, and as of when, without asking the
-// shards each time.
+// Package levels caches the stock level of SKUs in every shard, together with the time as of which each level is
+// complete.
 //
-// A Table keeps the levels of the SKUs that its process is interested in: it polls every node for
-// what has changed in the shards that the node leads. That of a node also answers
-// the polls of others. Leaders refuse and pull units by levels; routers refuse and choose a
-// home shard. Only the log decides a sale.
+// A Table tracks the SKUs that its process uses often. It polls every node for changes in the shards that the node
+// leads. On a node, the Table also serves the polls of other processes. Leaders use the levels to reject requests
+// and to choose shards to pull from. Routers use them to reject requests and to choose a home shard. Only the log
+// decides a sale.
 //
-// DESIGN.md says why levels can be trusted: each answer proves up to which moment it is complete.
+// DESIGN.md explains how each reply proves up to which time it is complete.
 package levels

@@ -6,14 +6,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics are those of a Table.
+// metrics holds the Prometheus metrics of a Table.
 type metrics struct {
 	polls       *prometheus.CounterVec // by result
 	age         prometheus.Histogram
 	trackedSKUs prometheus.Gauge
 }
 
-// Results of a poll.
+// These are the values of the result label of the poll counter.
 const (
 	pollAnswered = "answered"
 	pollFailed   = "failed"

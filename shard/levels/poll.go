@@ -11,26 +11,27 @@ import (
 )
 
 const (
-	// pollInterval is the time between two polls of a node. Levels are then some 25 ms old at the
-	// most: a poll, the proof that its node led, and the next poll, each with its way; half of
-	// MaxAge.
+	// pollInterval is the time between two polls of a node. Levels are then typically at most 25 ms old, which is
+	// half of MaxAge. That time covers a poll, the proof of leadership and the next poll, each with its network
+	// latency.
 	pollInterval = 10 * time.Millisecond
-	// pollTimeout is how long an answer may take before the stream is given up.
+	// pollTimeout is how long a poll may take before its stream is abandoned.
 	pollTimeout = time.Second
-	// discoveryInterval is how often the directory is searched for new nodes.
+	// discoveryInterval is the time between two checks of the directory for new nodes.
 	discoveryInterval = time.Second
 
-	// A node that can't be polled is tried again after a pause that grows between these bounds.
+	// A failed stream is reopened after a pause that doubles from minReconnectPause to maxReconnectPause.
 	minReconnectPause = 10 * time.Millisecond
 	maxReconnectPause = 500 * time.Millisecond
 )
 
-// shouldPoll reports whether nodes are to be polled.
+// shouldPoll reports whether the nodes must be polled, either for tracked SKUs or for their terms.
 func (t *Table) shouldPoll() bool {
 	return t.tracked.len() > 0 || instant(t.terms.pollUntil.Load()) > t.now()
 }
 
-// run keeps a poller for each node, and drops what is no longer wanted.
+// run keeps one poller running per node and expires unused SKUs, until ctx ends. It sleeps while there is nothing
+// to poll for.
 func (t *Table) run(ctx context.Context) {
 	defer close(t.stopped)
 	var running sync.WaitGroup
@@ -46,7 +47,7 @@ func (t *Table) run(ctx context.Context) {
 	}
 }
 
-// runWhilePolling does run's work until nothing is wanted.
+// runWhilePolling starts pollers and expires SKUs until there is nothing left to poll for.
 func (t *Table) runWhilePolling(ctx context.Context, pollers map[shardrpc.NodeID]*poller, running *sync.WaitGroup) {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
@@ -58,7 +59,7 @@ func (t *Table) runWhilePolling(ctx context.Context, pollers map[shardrpc.NodeID
 		}
 		select {
 		case <-tick.C:
-		case <-t.wake: // a poller may have gone to sleep just before
+		case <-t.wake: // A poller may have just gone to sleep, so wake the pollers again.
 			lastDiscovery = time.Time{}
 		case <-ctx.Done():
 			return
@@ -67,7 +68,7 @@ func (t *Table) runWhilePolling(ctx context.Context, pollers map[shardrpc.NodeID
 	}
 }
 
-// startPollers starts pollers for nodes that have none, and wakes the others.
+// startPollers starts a poller for each node that has none, and wakes all pollers.
 func (t *Table) startPollers(ctx context.Context, pollers map[shardrpc.NodeID]*poller, running *sync.WaitGroup) {
 	for _, id := range t.cfg.Directory.Members() {
 		p := pollers[id]
@@ -80,7 +81,8 @@ func (t *Table) startPollers(ctx context.Context, pollers map[shardrpc.NodeID]*p
 	}
 }
 
-// expireSKUs drops SKUs that are no longer wanted, and observes how old the levels of the rest are.
+// expireSKUs stops tracking the SKUs that have not been used recently, and updates the metrics for the cache's size
+// and age.
 func (t *Table) expireSKUs() {
 	now := t.now()
 	n := t.tracked.expire(now)
@@ -92,12 +94,12 @@ func (t *Table) expireSKUs() {
 	if t.trackingSince == 0 {
 		t.trackingSince = now
 	}
-	if at := instant(t.cache.asOf.Load()); at > 0 { // a time without wants does not count as age
+	if at := instant(t.cache.asOf.Load()); at > 0 { // Time without tracked SKUs does not count as age.
 		t.metrics.age.Observe(time.Duration(now - max(at, t.trackingSince)).Seconds())
 	}
 }
 
-// poller polls one node, on a goroutine of its own, for as long as the node is a member.
+// poller polls one node on its own goroutine, for as long as the node is a member of the cluster.
 type poller struct {
 	table   *Table
 	id      shardrpc.NodeID
@@ -130,7 +132,7 @@ func (p *poller) run(ctx context.Context) {
 	}
 }
 
-// awaitWork waits until there is something to poll for; false: ctx has ended.
+// awaitWork blocks until there is something to poll for. It returns false if ctx has ended.
 func (p *poller) awaitWork(ctx context.Context) bool {
 	for !p.table.shouldPoll() {
 		select {
@@ -142,7 +144,8 @@ func (p *poller) awaitWork(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// pollUntilError opens a stream and polls until it breaks. It reports whether there was an answer.
+// pollUntilError opens a stream to a node and polls it until a poll fails or ctx ends. It reports whether any poll
+// succeeded.
 func (p *poller) pollUntilError(ctx context.Context, node shardrpc.Node) (responded bool) {
 	polls := p.table.metrics.polls
 	stream, err := node.Levels(ctx)
@@ -167,14 +170,15 @@ func (p *poller) pollUntilError(ctx context.Context, node shardrpc.Node) (respon
 	return responded
 }
 
-// poll asks once, and takes in the answer.
+// poll sends one poll and applies the reply.
 func (p *poller) poll(ctx context.Context, stream shardrpc.LevelStream, state *streamState) error {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	t := p.table
 	add, drop := t.tracked.syncSubscription(&state.subscription)
 	t.cache.dropSKUs(state, drop)
-	sentSeq := t.terms.nextSequence() // both times come before the question is sent
+	// The sequence number and the send time must both be taken before the poll is sent.
+	sentSeq := t.terms.nextSequence()
 	reply, err := stream.Poll(ctx, shardrpc.LevelsRequest{Probe: state.recordPoll(t.now()), Add: add, Drop: drop})
 	if err != nil {
 		return err

@@ -13,82 +13,92 @@ import (
 )
 
 const (
-	// pollHistory is how many polls of a stream are remembered with the moment of their arrival. A
-	// proof that is older than the oldest, half a second at the usual pace, is of no use.
-	pollHistory = 64
+	// maxRecordedPolls is the number of recent polls whose arrival a stream stores. At the usual rate, the oldest is
+	// more than half a second old, so a proof of leadership from before then is useless.
+	maxRecordedPolls = 64
 
-	// maxReplyRows bounds a reply, whose reports and their flows count one each. A report has some
-	// 350 bytes and a flow 50, so that is 9 MB at the very most. The rest follows in the next reply.
+	// maxReplyRows limits the size of a reply, in which each report and each of its flows counts as one row. A
+	// report takes about 350 bytes and a flow 50, so a reply has at most 9 MB. The remaining changes follow in the
+	// next reply.
 	maxReplyRows = 24 * 1024
 )
 
 var errTooManyLevels = errors.New("too many SKUs requested for one stock level stream")
 
-// Replica is one of this node's replicas, as the answers to polls need it.
+// Replica is the part of a local replica that is needed to reply to polls.
 type Replica interface {
 	Shard() allocator.ShardID
-	// VotingTerm is the current term, if the replica can tell that it has not voted in a later one.
+	// VotingTerm returns the replica's current term. It returns false if the replica cannot be sure that it has not
+	// voted in a later term.
 	VotingTerm() (term uint64, ok bool)
-	// ServingTerm is the term in which the replica leads and has applied everything before; false:
-	// it does not, as far as it knows.
+	// ServingTerm returns the term in which the replica leads and has applied all entries of earlier terms. It
+	// returns false if the replica is not such a leader, as far as it knows.
 	ServingTerm() (term uint64, ok bool)
-	// Voters are the nodes whose replicas of the shard vote.
+	// Voters returns the nodes that have a voting replica of the shard.
 	Voters() []shardrpc.NodeID
-	// AppliedIndex is the last log entry applied. Read shows a state that is at least as far.
+	// AppliedIndex returns the index of the last applied log entry. A later Read sees a state that includes that
+	// entry.
 	AppliedIndex() uint64
-	Read(look func(*ledger.State))
-	// Rate is how many units of a SKU a second were asked for here lately.
+	Read(read func(*ledger.State))
+	// DemandRate returns the recent demand for a SKU in this shard, in units per second.
 	Rate(sku allocator.SKU) float64
 }
 
-// streamServer answers the polls of one subscriber: with what has changed of its SKUs in the shards that
-// are led here, and as of which poll that is complete (the proof is in DESIGN.md).
+// streamServer replies to the polls of one subscriber. A reply contains the changes to the subscribed SKUs in the
+// shards that this node leads, and the poll as of which they are complete. DESIGN.md has the proof.
 type streamServer struct {
-	table       *Table // asks the other nodes for their terms
+	table       *Table // polls the other nodes for their terms
 	self        shardrpc.NodeID
 	replicas    func() []Replica
 	sentReports prometheus.Counter
 
 	skus                map[allocator.SKU]bool
-	subscriptionVersion int // of skus
-	polls               [pollHistory]receivedPoll
-	pollCount           uint64 // polls that came
+	subscriptionVersion int // incremented whenever skus may have changed
+	polls               [maxRecordedPolls]receivedPoll
+	pollCount           uint64 // the number of polls received
 	sent                map[allocator.ShardID]*sentState
 }
 
-// receivedPoll is a poll that arrived.
+// receivedPoll records the number of a poll, and when the poll arrived.
 type receivedPoll struct {
 	number  uint64
 	arrived sequence
 }
 
-// sentState is what the subscriber knows of a shard that was in the last reply.
+// sentState records what the subscriber has been sent for one shard.
 type sentState struct {
 	marks               map[allocator.SKU]ledger.LevelMark
-	appliedIndex        uint64 // the last entry, before the state was read
-	subscriptionVersion int    // of the stream's SKUs, then
-	complete            bool   // it was read to the end
+	appliedIndex        uint64 // the last applied log entry before the state was read
+	subscriptionVersion int    // the stream's subscriptionVersion at that time
+	complete            bool   // All changes fitted into the reply.
 }
 
-// Stream opens a stream for a subscriber. It answers from the replicas that this node, self, has at the
-// time. The Table is this node's. It counts what it tells.
-func (t *Table) Stream(self shardrpc.NodeID, replicas func() []Replica, sentReports prometheus.Counter) shardrpc.LevelStream {
+// OpenStream opens the serving side of a stream for one subscriber. The Table must belong to the node self. Each poll
+// calls replicas for the node's current replicas, and adds the number of reports in its reply to sentReports.
+func (t *Table) Stream(
+	self shardrpc.NodeID, replicas func() []Replica, sentReports prometheus.Counter,
+) shardrpc.LevelStream {
 	return &streamServer{
-		table: t, self: self, replicas: replicas, sentReports: sentReports,
-		skus: make(map[allocator.SKU]bool), sent: make(map[allocator.ShardID]*sentState),
+		table:       t,
+		self:        self,
+		replicas:    replicas,
+		sentReports: sentReports,
+		skus:        make(map[allocator.SKU]bool),
+		sent:        make(map[allocator.ShardID]*sentState),
 	}
 }
 
-// Poll implements shardrpc.LevelStream. It does not wait for anything.
+// Poll implements shardrpc.LevelStream. It replies at once, without waiting for changes or for a proof.
 func (s *streamServer) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc.LevelsReply, error) {
 	reply := shardrpc.LevelsReply{Probe: r.Probe}
 	if err := s.subscribe(r); err != nil {
 		return reply, err
 	}
-	s.polls[s.pollCount%pollHistory] = receivedPoll{r.Probe, s.table.terms.nextSequence()}
+	s.polls[s.pollCount%maxRecordedPolls] = receivedPoll{r.Probe, s.table.terms.nextSequence()}
 	s.pollCount++
 	previous := s.sent
-	s.sent = make(map[allocator.ShardID]*sentState, len(previous)) // a shard that is led again later comes with all SKUs
+	// Forget the shards that this node no longer leads, so that all their SKUs are sent if it leads them again.
+	s.sent = make(map[allocator.ShardID]*sentState, len(previous))
 	rowsLeft, voters := maxReplyRows, 0
 	for _, r := range s.replicas() {
 		if term, ok := r.VotingTerm(); ok {
@@ -104,7 +114,8 @@ func (s *streamServer) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardr
 			sent = &sentState{marks: make(map[allocator.SKU]ledger.LevelMark)}
 		}
 		s.sent[r.Shard()] = sent
-		levels := shardrpc.ShardLevels{Shard: r.Shard(), Changed: s.changedReports(r, sent, &rowsLeft)} // read after the proof
+		// The state must be read after the proof of leadership.
+		levels := shardrpc.ShardLevels{Shard: r.Shard(), Changed: s.changedReports(r, sent, &rowsLeft)}
 		if sent.complete {
 			levels.AsOf = s.newestPollBefore(proven)
 		}
@@ -118,7 +129,7 @@ func (s *streamServer) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardr
 	return reply, nil
 }
 
-// subscribe changes which SKUs are asked for.
+// subscribe adds and drops the SKUs that a poll lists. It returns an error if the stream then has too many SKUs.
 func (s *streamServer) subscribe(r shardrpc.LevelsRequest) error {
 	if len(r.Add)+len(r.Drop) == 0 {
 		return nil
@@ -139,7 +150,8 @@ func (s *streamServer) subscribe(r shardrpc.LevelsRequest) error {
 	return nil
 }
 
-// newestPollBefore is the newest poll that arrived before a moment; 0: none.
+// newestPollBefore returns the number of the newest poll that arrived before a sequence number, or 0 if there is
+// none.
 func (s *streamServer) newestPollBefore(before sequence) (number uint64) {
 	for _, p := range s.polls {
 		if p.arrived < before {
@@ -149,10 +161,11 @@ func (s *streamServer) newestPollBefore(before sequence) (number uint64) {
 	return number
 }
 
-// proveLeadership is the latest moment before which surely nobody led a shard in a later term than this
-// replica: a majority of the voters were in its term then. 0: that is not known.
+// proveLeadership returns the latest sequence number at which a quorum of the voters was known to be in the
+// replica's term. No leader of a later term can have existed before that point. at is 0 if there is no such proof.
+// It also returns the number of voters, and whether the replica leads at all.
 func (s *streamServer) proveLeadership(r Replica) (at sequence, voters int, leads bool) {
-	now := s.table.terms.nextSequence() // before the term is read
+	now := s.table.terms.nextSequence() // This must be taken before the term is read.
 	term, leads := r.ServingTerm()
 	if !leads {
 		return 0, 0, false
@@ -173,14 +186,17 @@ func (s *streamServer) proveLeadership(r Replica) (at sequence, voters int, lead
 	return at, len(voterIDs), true
 }
 
-// changedReports reads what the subscriber does not know yet. Unless something was applied since, or it
-// asks for other SKUs, that is nothing.
+// changedReports returns the reports that have changed since they were last sent to the subscriber. It subtracts their
+// rows from rowsLeft, and stops when no rows are left. It skips reading the state if neither the applied index nor the
+// subscription has changed since the last complete reply.
 func (s *streamServer) changedReports(r Replica, sent *sentState, rowsLeft *int) (reports []allocator.BucketReport) {
 	applied := r.AppliedIndex()
 	if sent.complete && sent.appliedIndex == applied && sent.subscriptionVersion == s.subscriptionVersion {
 		return nil
 	}
-	sent.appliedIndex, sent.subscriptionVersion, sent.complete = applied, s.subscriptionVersion, true
+	sent.appliedIndex = applied
+	sent.subscriptionVersion = s.subscriptionVersion
+	sent.complete = true
 	r.Read(func(st *ledger.State) {
 		for sku := range s.skus {
 			mark := st.LevelMark(sku)

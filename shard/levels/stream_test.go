@@ -45,18 +45,18 @@ func (r *fakeReplica) put(t *testing.T, sku allocator.SKU) {
 	copy(cmd.Key[:], sku)
 	out, err := r.state.Apply(cmd.AppendTo(nil), nil)
 	if err != nil || allocator.ResultCode(out) != allocator.CodeOK {
-		t.Fatal(err, allocator.ResultCode(out))
+		t.Fatalf("creating %s returned %v (error: %v), want success", sku, allocator.ResultCode(out), err)
 	}
 }
 
-// openStream opens a stream of replicas, and gives a way to poll it that numbers the polls.
+// openStream opens a stream to a node with the given replicas. It returns a function that sends the next poll.
 func openStream(t *testing.T, replicas ...Replica) func(add, drop []allocator.SKU) (shardrpc.LevelsReply, error) {
 	t.Helper()
 	d := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: len(replicas)})
 	table := NewTable(Config{Directory: d})
 	t.Cleanup(func() {
 		if table.shouldPoll() {
-			t.Error("a node without others polls them for their terms")
+			t.Error("the only voter polls for terms, want no polling")
 		}
 		table.Close()
 		d.Close()
@@ -69,7 +69,7 @@ func openStream(t *testing.T, replicas ...Replica) func(add, drop []allocator.SK
 	}
 }
 
-// TestStreamReportsChanges polls a node that is alone, so that each answer is as of its poll.
+// TestStreamReportsChanges polls a node that is the only voter, so each reply is complete as of its own poll.
 func TestStreamReportsChanges(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		r := newFakeReplica(t, 0, 1)
@@ -106,14 +106,15 @@ func TestStreamReportsChanges(t *testing.T) {
 				got += fmt.Sprintf(" %s=%d", c.SKU, c.Available)
 			}
 			if asOf := reply.Shards[0].AsOf; got != step.want || asOf != uint64(i+1) || reply.Terms[0].Term != 7 {
-				t.Errorf("poll %d, as of %d, terms %v:%s, want%s", i+1, asOf, reply.Terms, got, step.want)
+				t.Errorf("poll %d is complete as of poll %d, with terms %v and changes %q; want the same poll, term 7 and %q",
+					i+1, asOf, reply.Terms, got, step.want)
 			}
 		}
 	})
 }
 
-// TestLongRepliesAreSplit asks for more than one reply takes, and for more than a stream does.
-// What was not told to the end is not as of anything.
+// TestLongRepliesAreSplit subscribes to more reports than fit into one reply, and then to more SKUs than a stream
+// allows. A shard whose changes were cut off must not be reported as complete.
 func TestLongRepliesAreSplit(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		const shards = 30
@@ -128,7 +129,7 @@ func TestLongRepliesAreSplit(t *testing.T) {
 		poll := openStream(t, replicas...)
 		first, _ := poll(skus, nil)
 		second, _ := poll(nil, nil)
-		rows, whole, total := 0, 0, 0
+		var rows, whole, total int
 		for i := range shards {
 			rows += len(first.Shards[i].Changed)
 			total += len(first.Shards[i].Changed) + len(second.Shards[i].Changed)
@@ -136,14 +137,15 @@ func TestLongRepliesAreSplit(t *testing.T) {
 				whole++
 			}
 			if second.Shards[i].AsOf != 2 {
-				t.Errorf("shard %d as of %d after all", i, second.Shards[i].AsOf)
+				t.Errorf("in the second reply, shard %d is complete as of poll %d, want 2", i, second.Shards[i].AsOf)
 			}
 		}
 		if rows != maxReplyRows || whole != maxReplyRows/shardrpc.MaxLevels || total != shards*shardrpc.MaxLevels {
-			t.Errorf("first %d rows, %d whole shards; in all %d", rows, whole, total)
+			t.Errorf("got %d rows and %d complete shards in the first reply, and %d rows in total; want %d, %d and %d",
+				rows, whole, total, maxReplyRows, maxReplyRows/shardrpc.MaxLevels, shards*shardrpc.MaxLevels)
 		}
 		if _, err := poll([]allocator.SKU{"one-more"}, nil); err == nil {
-			t.Error("too many SKUs are taken")
+			t.Error("a poll beyond the SKU limit succeeded, want an error")
 		}
 	})
 }

@@ -19,21 +19,20 @@ import (
 
 var errBroken = errors.New("broken")
 
-// fakeLeader is a node of which only the levels are asked. It tells of the
-// shards in leads, each time everything, or what a test lets it tell.
+// fakeLeader is a node that only serves levels. Each reply contains all subscribed SKUs of the shards in leads.
 type fakeLeader struct {
 	shardrpc.Node
 
 	mu          sync.Mutex
-	leads       map[allocator.ShardID]allocator.BucketReport // for every SKU the same
-	proves      bool                                         // claims the probe at hand
-	staleAsOf   uint64                                       // else this one
+	leads       map[allocator.ShardID]allocator.BucketReport // the report for every SKU
+	proves      bool                                         // Each reply is complete as of its own poll.
+	staleAsOf   uint64                                       // the poll number to report if proves is false
 	terms       []shardrpc.ShardTerm
 	broken      bool
 	delay       time.Duration
 	streams     int
 	received    []shardrpc.LevelsRequest
-	activePolls int // polls under way
+	activePolls int // the number of polls in flight
 }
 
 func newFakeLeader(leads map[allocator.ShardID]allocator.BucketReport) *fakeLeader {
@@ -58,13 +57,13 @@ func (f *fakeLeader) set(change func(f *fakeLeader)) {
 	change(f)
 }
 
-// takeRequests gives what it was asked, and forgets it.
+// takeRequests returns and clears the polls that the node has received.
 func (f *fakeLeader) takeRequests() (all []shardrpc.LevelsRequest) {
 	f.set(func(f *fakeLeader) { all, f.received = f.received, nil })
 	return all
 }
 
-// setLevel makes it lead a shard with so many units available.
+// setLevel makes the node lead a shard with the given available units.
 func (f *fakeLeader) setLevel(shard allocator.ShardID, units allocator.Quantity) {
 	f.set(func(f *fakeLeader) { f.leads[shard] = newReport(shard, 2, units) })
 }
@@ -82,8 +81,9 @@ func (s *fakeStream) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc
 	f := s.leader
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.activePolls++; f.activePolls > 1 {
-		panic("two questions at once")
+	f.activePolls++
+	if f.activePolls > 1 {
+		panic("got two concurrent polls on one node, want one at a time")
 	}
 	if late := f.delay; late > 0 {
 		f.mu.Unlock()
@@ -116,7 +116,7 @@ func (s *fakeStream) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc
 	return reply, nil
 }
 
-// newTestTable makes a table over two shards, led by n1 and n2.
+// newTestTable creates a table for two shards, which n1 and n2 lead.
 func newTestTable(t *testing.T) (l *Table, n1, n2 *fakeLeader) {
 	t.Helper()
 	n1 = newFakeLeader(map[allocator.ShardID]allocator.BucketReport{0: newReport(0, 2, 3)})
@@ -125,11 +125,14 @@ func newTestTable(t *testing.T) (l *Table, n1, n2 *fakeLeader) {
 	d.SetMember("n1", n1)
 	d.SetMember("n2", n2)
 	l = NewTable(Config{Directory: d})
-	t.Cleanup(func() { l.Close(); d.Close() })
+	t.Cleanup(func() {
+		l.Close()
+		d.Close()
+	})
 	return l, n1, n2
 }
 
-// useFor lets time pass while a SKU is wanted.
+// useFor lets time pass, and uses the SKUs once per second.
 func useFor(l *Table, d time.Duration, skus ...allocator.SKU) {
 	for ; d > 0; d -= time.Second {
 		for _, sku := range skus {
@@ -139,7 +142,7 @@ func useFor(l *Table, d time.Duration, skus ...allocator.SKU) {
 	}
 }
 
-// cachedUnits are those of a SKU's cut; -1: it is not known.
+// cachedUnits returns the units in a SKU's cut, or -1 if the cut is unknown.
 func cachedUnits(l *Table, sku allocator.SKU) allocator.Quantity {
 	cut, _, ok := l.Cut(sku)
 	if !ok {
@@ -158,7 +161,7 @@ func TestNilTable(t *testing.T) {
 	l.Want("a")
 	_, _, ok := l.Cut("a")
 	if ok || l.SoldOut("a", 1) || l.Stocked("a") != nil {
-		t.Error("nobody knows something")
+		t.Error("a nil Table returned levels, want none")
 	}
 	l.Close()
 }
@@ -167,74 +170,73 @@ func TestLevelsOfAllShards(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		l, n1, n2 := newTestTable(t)
 		if cachedUnits(l, "a") != -1 || l.SoldOut("a", 1) {
-			t.Error("known before it was wanted")
+			t.Error("got levels before the first use of the SKU, want none")
 		}
 		n2.set(func(f *fakeLeader) { f.broken = true })
 		useFor(l, time.Second, "a")
 		if cachedUnits(l, "a") != -1 {
-			t.Error("known with one shard only")
+			t.Error("got levels while one shard was unreachable, want none")
 		}
 		n2.set(func(f *fakeLeader) { f.broken, f.proves = false, false })
 		useFor(l, time.Second, "a")
 		if cachedUnits(l, "a") != -1 {
-			t.Error("known without a proof")
+			t.Error("got levels without a proof of leadership, want none")
 		}
 		n2.set(func(f *fakeLeader) { f.proves = true })
 		useFor(l, 20*time.Millisecond, "a")
 		if cachedUnits(l, "a") != 7 || cacheAge(l, "a") > pollInterval {
-			t.Errorf("%d units, %v old", cachedUnits(l, "a"), cacheAge(l, "a"))
+			t.Errorf("got %d units that are %v old, want 7 from the last poll", cachedUnits(l, "a"), cacheAge(l, "a"))
 		}
 		if l.SoldOut("a", 7) || !l.SoldOut("a", 8) {
-			t.Error("there are 7")
+			t.Error("SoldOut is wrong for a stock of 7 units, want false for 7 and true for 8")
 		}
 		if got := fmt.Sprint(l.Stocked("a")); got != "[{1 4} {0 3}]" {
-			t.Error(got)
+			t.Errorf("the shards with stock are %s, want [{1 4} {0 3}]", got)
 		}
 		n1.setLevel(0, 5)
 		useFor(l, 20*time.Millisecond, "a")
 		if all := l.Stocked("a"); len(all) == 0 || all[0].Shard != 0 || !l.SoldOut("a", 10) || l.SoldOut("a", 9) {
-			t.Errorf("stocked %v, %d units", all, cachedUnits(l, "a"))
+			t.Errorf("the shards with stock are %v with %d units, want shard 0 first and 9 units", all, cachedUnits(l, "a"))
 		}
 	})
 }
 
-// TestLevelsBecomeStale lets a leader lose its proof: what it tells is still taken,
-// and at the age of MaxAge nothing is refused by it any more.
+// TestLevelsBecomeStale makes a leader stop proving its leadership. Its reports must still be stored, but must not
+// justify a rejection once they are older than MaxAge.
 func TestLevelsBecomeStale(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		l, n1, _ := newTestTable(t)
 		useFor(l, time.Second, "a")
-		synctest.Wait() // also for the questions of this very moment
+		synctest.Wait() // Also wait for the polls that are due right now.
 		n1.set(func(f *fakeLeader) { f.proves = false })
 		_, asOf, _ := l.Cut("a")
 		<-time.After(time.Until(asOf.Add(MaxAge)))
 		if _, now, _ := l.Cut("a"); !now.Equal(asOf) || !l.SoldOut("a", 8) {
-			t.Errorf("as of %v later, sold out %v", now.Sub(asOf), l.SoldOut("a", 8))
+			t.Errorf("at MaxAge, asOf has advanced by %v and SoldOut is %v, want 0s and true", now.Sub(asOf), l.SoldOut("a", 8))
 		}
 		<-time.After(1)
 		if l.SoldOut("a", 8) || len(l.Stocked("a")) != 2 {
-			t.Error("too old to refuse, not too old to choose")
+			t.Error("beyond MaxAge, the levels are sold out or list no shards, want them usable only for routing")
 		}
 		n1.setLevel(0, 1)
 		useFor(l, time.Second, "a")
 		if cachedUnits(l, "a") != 5 || len(l.Stocked("a")) != 0 {
-			t.Errorf("%d units, stocked %v", cachedUnits(l, "a"), l.Stocked("a"))
+			t.Errorf("after a second, got %d units and the shards %v, want 5 and none", cachedUnits(l, "a"), l.Stocked("a"))
 		}
-		n1.set(func(f *fakeLeader) { f.staleAsOf = 3 }) // of a second ago
+		n1.set(func(f *fakeLeader) { f.staleAsOf = 3 }) // a poll from a second ago
 		useFor(l, 100*time.Millisecond, "a")
 		if _, now, _ := l.Cut("a"); !now.Equal(asOf) {
-			t.Errorf("it went from %v to %v", asOf, now)
+			t.Errorf("an old proof moved asOf from %v to %v, want no change", asOf, now)
 		}
 		n1.set(func(f *fakeLeader) { f.staleAsOf = 1 << 40 })
 		useFor(l, 100*time.Millisecond, "a")
 		if _, now, _ := l.Cut("a"); !now.Equal(asOf) {
-			t.Errorf("a probe that was never sent made it %v", now)
+			t.Errorf("the number of an unsent poll moved asOf to %v, want no change", now)
 		}
 	})
 }
 
-// TestIdleTimeDoesNotCountAsAge: what was known before a time without wants
-// does not count as old when the next one comes.
+// TestIdleTimeDoesNotCountAsAge checks that the age metric ignores the time during which no SKU was tracked.
 func TestIdleTimeDoesNotCountAsAge(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		l, n1, _ := newTestTable(t)
@@ -247,13 +249,13 @@ func TestIdleTimeDoesNotCountAsAge(t *testing.T) {
 			t.Fatal(err)
 		}
 		if n, sum := m.GetHistogram().GetSampleCount(), m.GetHistogram().GetSampleSum(); n < 100 || sum/float64(n) > 0.05 {
-			t.Errorf("%d samples, %.3f s old on average", n, sum/float64(n))
+			t.Errorf("got %d samples with an average age of %.3f s, want at least 100 and at most 0.05 s", n, sum/float64(n))
 		}
 	})
 }
 
-// TestNewerProofWins lets a second node lead shard 0 while the first one still
-// believes that it does: what counts is told by the one with the newer proof.
+// TestNewerProofWins lets a second node lead shard 0 while the first still believes that it does. The table must
+// use the levels of the node with the newer proof.
 func TestNewerProofWins(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		l, n1, n2 := newTestTable(t)
@@ -262,29 +264,29 @@ func TestNewerProofWins(t *testing.T) {
 			t.Helper()
 			useFor(l, 100*time.Millisecond, "a")
 			if got := cachedUnits(l, "a"); got != want || cacheAge(l, "a") <= MaxAge != fresh {
-				t.Errorf("%s: %d units, want %d; %v old", what, got, want, cacheAge(l, "a"))
+				t.Errorf("%s: got %d units that are %v old, want %d units and fresh=%v", what, got, cacheAge(l, "a"), want, fresh)
 			}
 		}
 		n1.set(func(f *fakeLeader) { f.proves = false })
 		step("no proof", 7, false)
 		n1.setLevel(0, 2)
-		step("news without a proof are no older", 6, false)
+		step("a change without a proof", 6, false)
 		n2.set(func(f *fakeLeader) { f.leads[0] = newReport(0, 2, 10) })
 		step("the new leader", 14, true)
 		n1.setLevel(0, 1)
-		step("news of the old one", 14, true)
+		step("a change at the old leader", 14, true)
 		n1.set(func(f *fakeLeader) { delete(f.leads, 0) })
-		step("the old one has noticed", 14, true)
+		step("the old leader has stepped down", 14, true)
 		n2.set(func(f *fakeLeader) { delete(f.leads, 0) })
-		step("nobody", 14, false)
+		step("no leader", 14, false)
 		n1.setLevel(0, 8)
 		n1.set(func(f *fakeLeader) { f.proves = true })
-		step("the first one again", 12, true)
+		step("the first node leads again", 12, true)
 	})
 }
 
-// TestLevelsAfterAReconnect breaks a stream: everything is asked for again, and
-// until there is an answer nothing is as of later than before.
+// TestLevelsAfterAReconnect breaks a stream. The levels must age until the stream is reopened, and the new stream
+// must subscribe to all SKUs again.
 func TestLevelsAfterAReconnect(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		l, n1, _ := newTestTable(t)
@@ -293,27 +295,28 @@ func TestLevelsAfterAReconnect(t *testing.T) {
 		useFor(l, time.Second, "a", "b")
 		_, before, ok := l.Cut("a")
 		if !ok || time.Since(before) < 900*time.Millisecond {
-			t.Errorf("known %v, as of %v ago", ok, time.Since(before))
+			t.Errorf("during the outage, known is %v and the age is %v, want true and at least 900ms", ok, time.Since(before))
 		}
 		n1.set(func(f *fakeLeader) {
 			if f.streams > 15 {
-				t.Errorf("tried %d times in a second", f.streams)
+				t.Errorf("the table opened %d streams in a second, want at most 15", f.streams)
 			}
-			f.broken, f.received, f.leads[0] = false, nil, newReport(0, 2, 1)
+			f.broken = false
+			f.received = nil
+			f.leads[0] = newReport(0, 2, 1)
 		})
 		useFor(l, time.Second, "a", "b")
 		first := n1.takeRequests()[0]
 		if got := slices.Sorted(slices.Values(first.Add)); !slices.Equal(got, []allocator.SKU{"a", "b"}) || first.Probe != 1 {
-			t.Errorf("asked for %v by probe %d", got, first.Probe)
+			t.Errorf("the new stream subscribed to %v in poll %d, want [a b] in poll 1", got, first.Probe)
 		}
 		if cachedUnits(l, "b") != 5 || cacheAge(l, "b") > MaxAge {
-			t.Errorf("%d units, %v old", cachedUnits(l, "b"), cacheAge(l, "b"))
+			t.Errorf("after the reconnect, got %d units that are %v old, want 5 within MaxAge", cachedUnits(l, "b"), cacheAge(l, "b"))
 		}
 	})
 }
 
-// TestUnusedLevelsAreDropped lets the interest in one SKU of two end, and come
-// again; then in both.
+// TestUnusedLevelsAreDropped stops using one of two SKUs and then uses it again. It then does the same with both.
 func TestUnusedLevelsAreDropped(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		l, n1, _ := newTestTable(t)
@@ -325,25 +328,25 @@ func TestUnusedLevelsAreDropped(t *testing.T) {
 			drop = append(drop, r.Drop...)
 		}
 		if !slices.Equal(drop, []allocator.SKU{"b"}) || cachedUnits(l, "b") != -1 || cachedUnits(l, "a") != 7 {
-			t.Errorf("dropped %v; units %d and %d", drop, cachedUnits(l, "a"), cachedUnits(l, "b"))
+			t.Errorf("dropped %v and got %d and %d units, want [b], 7 and -1", drop, cachedUnits(l, "a"), cachedUnits(l, "b"))
 		}
 		l.Want("b")
 		if cachedUnits(l, "b") != -1 {
-			t.Error("known from before")
+			t.Error("got old levels of a dropped SKU, want none")
 		}
 		useFor(l, 20*time.Millisecond, "b")
 		if cachedUnits(l, "b") != 7 {
-			t.Errorf("%d units", cachedUnits(l, "b"))
+			t.Errorf("after using the SKU again, got %d units, want 7", cachedUnits(l, "b"))
 		}
 		<-time.After(trackingTTL + time.Second)
 		n1.takeRequests()
 		<-time.After(time.Minute)
 		if n := len(n1.takeRequests()); n > 0 {
-			t.Errorf("asked %d times for nothing", n)
+			t.Errorf("an idle table sent %d polls, want 0", n)
 		}
 		useFor(l, 30*time.Millisecond, "b")
 		if cachedUnits(l, "b") != 7 || l.SoldOut("b", 7) || !l.SoldOut("b", 8) {
-			t.Errorf("%d units", cachedUnits(l, "b"))
+			t.Errorf("after the idle period, got %d units, want 7 fresh units", cachedUnits(l, "b"))
 		}
 	})
 }
@@ -358,25 +361,27 @@ func TestTrackedSKUsAreBounded(t *testing.T) {
 		l.Keep("not a SKU!")
 		useFor(l, 50*time.Millisecond, "one-more", "sku-7")
 		if cachedUnits(l, "sku-7") != 7 || cachedUnits(l, "one-more") != -1 || l.tracked.len() != shardrpc.MaxLevels {
-			t.Errorf("units %d and %d of %d", cachedUnits(l, "sku-7"), cachedUnits(l, "one-more"), l.tracked.len())
+			t.Errorf("got %d and %d units with %d tracked SKUs, want 7, -1 and a full table",
+				cachedUnits(l, "sku-7"), cachedUnits(l, "one-more"), l.tracked.len())
 		}
-		for range 10 { // those that are wanted again stay
+		for range 10 { // The SKUs that are still used stay tracked.
 			useFor(l, 100*time.Millisecond, "sku-7", "one-more")
 		}
 		if cachedUnits(l, "sku-7") != 7 || cachedUnits(l, "one-more") != 7 || cachedUnits(l, "sku-8") != -1 {
-			t.Errorf("units %d, %d and %d", cachedUnits(l, "sku-7"), cachedUnits(l, "one-more"), cachedUnits(l, "sku-8"))
+			t.Errorf("got %d, %d and %d units, want 7, 7 and -1",
+				cachedUnits(l, "sku-7"), cachedUnits(l, "one-more"), cachedUnits(l, "sku-8"))
 		}
 	})
 }
 
-// TestCutsThatDoNotProveSoldOut lists what keeps a refusal from being made at once.
+// TestCutsThatDoNotProveSoldOut lists the reports that prevent a rejection from cached levels.
 func TestCutsThatDoNotProveSoldOut(t *testing.T) {
 	for what, change := range map[string]func(r *allocator.BucketReport){
-		"paused":       func(r *allocator.BucketReport) { r.Policy.Paused = true },
-		"unknown":      func(r *allocator.BucketReport) { *r = allocator.BucketReport{Shard: 0, Shards: 2} },
-		"inconsistent": func(r *allocator.BucketReport) { r.Flows = []allocator.Flow{{Peer: 1, Sent: 5, Acked: 5}} },
-		"on its way":   func(r *allocator.BucketReport) { r.Flows = []allocator.Flow{{Peer: 1, Sent: 5}} },
-		"foreign":      func(r *allocator.BucketReport) { r.Shards = 3 },
+		"paused":            func(r *allocator.BucketReport) { r.Policy.Paused = true },
+		"unknown":           func(r *allocator.BucketReport) { *r = allocator.BucketReport{Shard: 0, Shards: 2} },
+		"inconsistent":      func(r *allocator.BucketReport) { r.Flows = []allocator.Flow{{Peer: 1, Sent: 5, Acked: 5}} },
+		"in transit":        func(r *allocator.BucketReport) { r.Flows = []allocator.Flow{{Peer: 1, Sent: 5}} },
+		"wrong shard count": func(r *allocator.BucketReport) { r.Shards = 3 },
 	} {
 		t.Run(what, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
@@ -385,7 +390,7 @@ func TestCutsThatDoNotProveSoldOut(t *testing.T) {
 				n2.set(func(f *fakeLeader) { f.leads[1] = allocator.BucketReport{Shard: 1, Shards: 2} })
 				useFor(l, 30*time.Millisecond, "a")
 				if !l.SoldOut("a", 1) {
-					t.Error("there is none")
+					t.Error("SoldOut returned false for a SKU without units, want true")
 				}
 				n1.set(func(f *fakeLeader) {
 					r := f.leads[0]
@@ -394,7 +399,7 @@ func TestCutsThatDoNotProveSoldOut(t *testing.T) {
 				})
 				useFor(l, 30*time.Millisecond, "a")
 				if l.SoldOut("a", 1) {
-					t.Error("refused")
+					t.Error("SoldOut returned true, want false")
 				}
 			})
 		})
@@ -406,7 +411,7 @@ func TestChangesAreNotified(t *testing.T) {
 		l, n1, n2 := newTestTable(t)
 		n2.set(func(f *fakeLeader) { f.proves = false })
 		var mu sync.Mutex
-		notified := make(map[allocator.Quantity]int) // by what was known then
+		notified := make(map[allocator.Quantity]int) // by the units that were cached during the callback
 		l.cfg.Changed = func(skus []allocator.SKU) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -422,48 +427,48 @@ func TestChangesAreNotified(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		if notified[7] == 0 || notified[34] == 0 {
-			t.Errorf("told at %v units", notified)
+			t.Errorf("the notifications by cached units are %v, want some for 7 and for 34", notified)
 		}
 	})
 }
 
-// TestOnePollAtATime has a node answer late: the next question waits, and
-// the levels are as old as the last question that was answered.
+// TestOnePollAtATime makes a node reply slowly. Each poll must wait for the previous reply, and the levels must be
+// as old as the last poll that has a reply.
 func TestOnePollAtATime(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		l, n1, _ := newTestTable(t) // the fake minds two at once
+		l, n1, _ := newTestTable(t) // The fake panics on concurrent polls.
 		useFor(l, time.Second, "a")
 		n1.set(func(f *fakeLeader) { f.delay, f.received = 35*time.Millisecond, nil })
 		useFor(l, time.Second, "a")
 		if n := len(n1.takeRequests()); n < 20 || n > 30 {
-			t.Errorf("%d questions in a second", n)
+			t.Errorf("got %d polls in a second, want 20 to 30", n)
 		}
 		n1.set(func(f *fakeLeader) { f.delay = 0 })
 		if got := cacheAge(l, "a"); got > 2*35*time.Millisecond {
-			t.Errorf("%v old", got)
+			t.Errorf("the levels are %v old, want at most 70ms", got)
 		}
 		useFor(l, 100*time.Millisecond, "a")
 	})
 }
 
-// TestPeerTermsAreConfirmed has a node answer with its terms: they hold from the moment
-// before the question.
+// TestPeerTermsAreConfirmed checks that a term in a node's reply counts as confirmed from just before the poll was
+// sent.
 func TestPeerTermsAreConfirmed(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		l, n1, _ := newTestTable(t)
 		n1.set(func(f *fakeLeader) { f.terms = []shardrpc.ShardTerm{{Shard: 5, Term: 2}, {Shard: 1, Term: 7}} })
 		if l.terms.lastConfirmed("n1", 1, 7) != 0 {
-			t.Error("agreed before it was asked")
+			t.Error("the term is confirmed before the first poll, want it unconfirmed")
 		}
 		before := l.terms.nextSequence()
 		l.pollForTerms()
 		<-time.After(100 * time.Millisecond)
 		if at := l.terms.lastConfirmed("n1", 1, 7); at <= before || at >= l.terms.nextSequence() {
-			t.Errorf("agreed at %d, after %d", at, before)
+			t.Errorf("the term is confirmed at sequence %d, want after %d and before now", at, before)
 		}
 		for _, no := range []shardrpc.ShardTerm{{Shard: 1, Term: 6}, {Shard: 1, Term: 8}, {Shard: 5, Term: 7}, {}} {
 			if l.terms.lastConfirmed("n1", no.Shard, no.Term) != 0 {
-				t.Errorf("agreed on %v", no)
+				t.Errorf("the term %v is confirmed, want it unconfirmed", no)
 			}
 		}
 		<-time.After(2 * termPollDuration)
@@ -471,7 +476,7 @@ func TestPeerTermsAreConfirmed(t *testing.T) {
 		l.pollForTerms()
 		<-time.After(2 * termPollDuration)
 		if n := len(n1.takeRequests()); n < 90 || n > 110 {
-			t.Errorf("asked %d times in a second", n)
+			t.Errorf("got %d polls for terms, want 90 to 110", n)
 		}
 	})
 }

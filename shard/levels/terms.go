@@ -11,34 +11,34 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// termPollDuration is how long a node that was polled for levels goes on polling the others for their
-// terms. Those who want levels come every pollInterval.
+// termPollDuration is how long a node keeps polling the other nodes for their terms after it was polled for levels.
+// An active subscriber renews this time every pollInterval.
 const termPollDuration = time.Second
 
-// sequence orders the events of this process: an earlier event has a lower one. No clock is read
-// for it, so none can be wrong.
+// sequence is a counter value that orders the events of this process. An earlier event has a lower value. It does
+// not depend on a clock, so a faulty clock cannot reverse the order.
 type sequence uint64
 
-// peerTerms is what the nodes said of the terms of their replicas, for the proof that a leader here is
-// the only one (DESIGN.md).
+// peerTerms stores the Raft terms that the nodes have reported for their replicas. A local leader uses them to
+// prove that it has not been deposed (see DESIGN.md).
 type peerTerms struct {
-	lastSequence atomic.Uint64 // moment
-	pollUntil    atomic.Int64  // until which instant nodes are polled for their terms
+	lastSequence atomic.Uint64 // the last sequence number issued
+	pollUntil    atomic.Int64  // the instant until which nodes are polled for their terms
 
 	mu      sync.Mutex
 	replies map[shardrpc.NodeID]termReply
 }
 
-// termReply is one node's last answer. Its terms are never changed.
+// termReply holds the terms from one node's last reply. The slice is immutable once it is recorded.
 type termReply struct {
-	sentSeq sequence // when the question was sent, or before
+	sentSeq sequence // taken just before the poll was sent
 	terms   []shardrpc.ShardTerm
 }
 
-// nextSequence gives the present moment, later than all before it.
+// nextSequence returns a sequence number that is higher than all earlier ones.
 func (t *peerTerms) nextSequence() sequence { return sequence(t.lastSequence.Add(1)) }
 
-// pollForTerms has the nodes polled for their terms until termPollDuration from now.
+// pollForTerms makes the Table poll all nodes for their terms during the next termPollDuration.
 func (t *Table) pollForTerms() {
 	now := t.now()
 	if until := t.terms.pollUntil.Swap(int64(now + instant(termPollDuration))); instant(until) <= now {
@@ -46,6 +46,7 @@ func (t *Table) pollForTerms() {
 	}
 }
 
+// record stores the terms of a node's reply, sorted by shard.
 func (t *peerTerms) record(node shardrpc.NodeID, reply termReply) {
 	slices.SortFunc(reply.terms, func(a, b shardrpc.ShardTerm) int { return cmp.Compare(a.Shard, b.Shard) })
 	t.mu.Lock()
@@ -53,13 +54,15 @@ func (t *peerTerms) record(node shardrpc.NodeID, reply termReply) {
 	t.replies[node] = reply
 }
 
-// lastConfirmed is the latest moment at which a node's term in a shard was surely not above term: when the question was
-// sent that it answered with this term. 0: its last answer named another term, or there is none.
+// lastConfirmed returns the latest sequence number at which a node's replica of a shard was certainly not beyond
+// the given term. That is when the poll was sent that the node last replied to. It returns 0 if that reply had a
+// different term, or if there is no reply.
 func (t *peerTerms) lastConfirmed(node shardrpc.NodeID, shard allocator.ShardID, term uint64) sequence {
 	t.mu.Lock()
 	reply := t.replies[node]
 	t.mu.Unlock()
-	at, ok := slices.BinarySearchFunc(reply.terms, shard, func(t shardrpc.ShardTerm, id allocator.ShardID) int { return cmp.Compare(t.Shard, id) })
+	byShard := func(t shardrpc.ShardTerm, id allocator.ShardID) int { return cmp.Compare(t.Shard, id) }
+	at, ok := slices.BinarySearchFunc(reply.terms, shard, byShard)
 	if !ok || reply.terms[at].Term != term {
 		return 0
 	}

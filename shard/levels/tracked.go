@@ -12,30 +12,29 @@ import (
 )
 
 const (
-	// trackingTTL is how long levels are kept after they were last wanted: longer than the pauses of
-	// somebody who tries again.
+	// trackingTTL is how long a SKU stays tracked after its last use. It is longer than the pause of a client that
+	// retries.
 	trackingTTL = 3 * time.Second
-	// trackingTTLWhenFull takes its place when there is no room for more SKUs, so that SKUs that are wanted
-	// again and again get in.
+	// trackingTTLWhenFull replaces trackingTTL while the table is full, to make room for SKUs that are used often.
 	trackingTTLWhenFull = 500 * time.Millisecond
-	// lastUseResolution is the least time between two notes that a SKU is wanted, so that many who want it
-	// don't write to the same memory all the time.
+	// lastUseResolution is the minimum time between two updates of a SKU's last use, so that concurrent requests do
+	// not contend for the same cache line.
 	lastUseResolution = 100 * time.Millisecond
 )
 
-// trackedSKU is a SKU whose levels are kept.
+// trackedSKU is a SKU whose levels the Table keeps fresh.
 type trackedSKU struct {
 	sku      allocator.SKU
-	lastUsed atomic.Int64            // the instant when it was last wanted, to lastUseResolution
-	version  atomic.Uint64           // of what the board knows of it; grows under board.mu
-	view     atomic.Pointer[skuView] // nil: not looked at yet
+	lastUsed atomic.Int64            // an instant, accurate to lastUseResolution
+	version  atomic.Uint64           // incremented under levelCache.mu when the SKU's levels change
+	view     atomic.Pointer[skuView] // nil before the first lookup
 }
 
-// trackedSet is the set of wanted SKUs. It is safe for concurrent use.
+// trackedSet is the set of tracked SKUs. It is safe for concurrent use.
 type trackedSet struct {
 	mu      sync.RWMutex
 	skus    map[allocator.SKU]*trackedSKU
-	version uint64 // grows when all changes
+	version uint64 // incremented when a SKU is added or removed
 }
 
 func (t *trackedSet) find(sku allocator.SKU) *trackedSKU {
@@ -44,19 +43,19 @@ func (t *trackedSet) find(sku allocator.SKU) *trackedSKU {
 	return t.skus[sku]
 }
 
-// track notes that sku is wanted. It reports whether its levels are kept, and whether it is the
-// first SKU after a time without any.
+// track adds sku to the set, or updates its last use. kept is false if the set is full or the name is invalid.
+// first is true if the set was empty before.
 func (t *trackedSet) track(sku allocator.SKU, now instant) (kept, first bool) {
 	if e := t.find(sku); e != nil {
 		e.touch(now)
 		return true, false
 	}
-	if !allocator.ValidSKU(sku) { // nodes refuse a whole request for one
+	if !allocator.ValidSKU(sku) { // One invalid name would make the nodes reject the whole poll.
 		return false, false
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.skus[sku] != nil { // since just now
+	if t.skus[sku] != nil { // Another goroutine has just added the SKU.
 		return true, false
 	}
 	if len(t.skus) >= shardrpc.MaxLevels {
@@ -75,7 +74,7 @@ func (t *trackedSKU) touch(now instant) {
 	}
 }
 
-// expire drops what has not been wanted lately, and tells how many are left.
+// expire removes the SKUs that have not been used recently, and returns the number of remaining SKUs.
 func (t *trackedSet) expire(now instant) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -98,20 +97,20 @@ func (t *trackedSet) len() int {
 	return len(t.skus)
 }
 
-// list gives all wanted SKUs.
+// list returns all tracked SKUs.
 func (t *trackedSet) list() []allocator.SKU {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return slices.Collect(maps.Keys(t.skus))
 }
 
-// subscription is which SKUs a node was asked for on one stream.
+// subscription is the set of SKUs that one stream has requested from its node.
 type subscription struct {
 	skus    map[allocator.SKU]bool
-	version uint64 // of wants
+	version uint64 // the trackedSet.version that skus reflects
 }
 
-// syncSubscription makes the subscription what is wanted now, and gives the difference.
+// syncSubscription makes a subscription match the tracked SKUs, and returns the SKUs that it added and dropped.
 func (t *trackedSet) syncSubscription(s *subscription) (add, drop []allocator.SKU) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

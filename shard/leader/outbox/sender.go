@@ -1,8 +1,8 @@
-// Package outbox decides what a shard sends of its outbox to which other shards,
-// and when it sends it again: steps 2 and 4 of a transfer.
+// Package outbox decides which messages of a shard's outbox to send to other shards, when to resend them, and when
+// to remove them from the outbox. These are the delivery and acknowledgement steps of a transfer.
 //
-// It is a step machine: events go in, what to send comes out as data. It reads no
-// clock, starts no goroutine and does no I/O, so it can be simulated.
+// The package is a pure state machine. The caller reports events and gets back the commands to propose. The package
+// reads no clock, starts no goroutine and does no I/O, so it can be simulated.
 package outbox
 
 import (
@@ -12,67 +12,68 @@ import (
 )
 
 const (
-	// A destination that did not take its messages is tried again after a pause
-	// that doubles between these bounds.
+	// A failed delivery is retried after a pause that doubles from minRetryPause to maxRetryPause.
 	minRetryPause = 5 * time.Millisecond
 	maxRetryPause = 100 * time.Millisecond
 
-	// ackDelay is how long what was taken may stay in the outbox, so that the source forgets many
-	// messages with one entry of its log.
+	// ackDelay is how long delivered messages may stay in the outbox, so that one log entry removes many of them.
 	ackDelay = 100 * time.Millisecond
 
-	// MaxSending is how many TransferIns may be under way to a destination. The next one does not wait for the last, whose
-	// log entry takes as long as that of a reservation. More would only pile up before one that does not answer.
+	// MaxInFlight limits the TransferIn commands in flight to one destination. Each takes as long to commit as a
+	// reservation, so the sender does not wait for one before sending the next. A higher limit would only pile
+	// commands up at an unresponsive destination.
 	MaxSending = 4
 )
 
-// Outbox is what the shard has applied and not delivered. What is not committed
-// must never be seen here.
+// Outbox gives access to the shard's unacknowledged messages. It must expose only messages from committed log
+// entries.
 type Outbox interface {
-	// Destinations are the shards with messages that are not acknowledged.
+	// Destinations returns the shards that have unacknowledged messages.
 	Destinations() []allocator.ShardID
-	// Head is the first part of the queue towards one of them, behind a sequence number.
+	// MessagesAfter returns up to limit messages for a shard, starting after the given sequence number.
 	Head(to allocator.ShardID, after uint64, limit int) allocator.TransferIn
 }
 
-// Send is one step towards a destination, to be proposed: TransferIn there, or the
-// TransferAck of it at the source. It ends with Taken, Acked or Failed.
+// Proposal is a command for the caller to propose: a TransferIn at the destination, or a TransferAck at the source.
+// The caller must report its outcome with OnDelivered, OnAcked or OnFailed.
 type Send struct {
-	To      allocator.ShardID
-	Ack     bool // Command is for the source, not for To
+	To allocator.ShardID
+	// Command is a TransferAck for the source's log, not a TransferIn for To.
+	Ack     bool
 	Command []byte
 }
 
-// A Courier delivers the outbox of a shard while it is led here. For each
-// destination MaxSending TransferIns may be under way, and one TransferAck of those
-// before. What was not taken is sent again, from the first gap on, which is safe because
-// the destination takes each sequence number once. It is not safe for concurrent use.
+// Sender schedules the delivery of a shard's outbox during one leader term. It is not safe for concurrent use.
+//
+// Each destination can have MaxInFlight TransferIn commands and one TransferAck in flight. After a failure, the
+// Sender resends all unacknowledged messages. That is safe because the destination applies each sequence number
+// only once.
 type Courier struct {
 	outbox       Outbox
 	destinations map[allocator.ShardID]*destination
 }
 
-// destination is the state of one destination.
+// destination is the delivery state for one other shard.
 type destination struct {
-	inFlight         int // TransferIns under way
+	inFlight         int // the number of TransferIn commands in flight
 	ackInFlight      bool
-	mustResend       bool      // one failed: once none is under way, what was not taken is sent again
-	sentThrough      uint64    // the last number that was sent
-	deliveredThrough uint64    // the destination has everything through this one
-	ackedThrough     uint64    // and the source has forgotten it through this one
-	ackAt            time.Time // when it shall forget the rest; zero: there was none at the last step
+	mustResend       bool      // A delivery failed. Resending starts once no TransferIn is in flight.
+	sentThrough      uint64    // the last sequence number that was sent
+	deliveredThrough uint64    // The destination has applied all messages up to this one.
+	ackedThrough     uint64    // The source has removed all messages up to this one.
+	ackAt            time.Time // when the next TransferAck is due; zero if none is scheduled
 	retryPause       time.Duration
 	retryAt          time.Time
-	failingSince     time.Time // since when deliveries fail; zero: they don't
+	failingSince     time.Time // zero while deliveries succeed
 }
 
-// NewCourier makes the courier of a new leader.
+// NewSender creates the Sender for a new leader term.
 func NewCourier(outbox Outbox) *Courier {
 	return &Courier{outbox: outbox, destinations: make(map[allocator.ShardID]*destination)}
 }
 
-// Step gives what is to be sent now, and when to step again if nothing happens
-// before; zero: not until something is applied.
+// Step returns the commands to propose now, and the time at which Step must be called again if no event occurs
+// first. That time is zero if nothing is due until the shard applies another log entry.
 func (s *Courier) Step(now time.Time) (sends []Send, next time.Time) {
 	for _, to := range s.outbox.Destinations() {
 		dest := s.destinations[to]
@@ -91,13 +92,15 @@ func (s *Courier) Step(now time.Time) (sends []Send, next time.Time) {
 			if dest.ackAt.After(now) {
 				next = earlier(next, dest.ackAt)
 			} else {
-				dest.ackInFlight, dest.ackAt = true, time.Time{}
+				dest.ackInFlight = true
+				dest.ackAt = time.Time{}
 				ack := allocator.TransferAck{To: to, Through: dest.deliveredThrough}
 				sends = append(sends, Send{To: to, Ack: true, Command: ack.AppendTo(nil)})
 			}
 		}
 		if dest.mustResend && dest.inFlight == 0 {
-			dest.mustResend, dest.sentThrough = false, dest.deliveredThrough
+			dest.mustResend = false
+			dest.sentThrough = dest.deliveredThrough
 		}
 		for !dest.mustResend && dest.inFlight < MaxSending {
 			in := s.outbox.Head(to, dest.sentThrough, allocator.MaxMessages)
@@ -112,7 +115,7 @@ func (s *Courier) Step(now time.Time) (sends []Send, next time.Time) {
 	return sends, next
 }
 
-// earlier is the earlier of two moments, of which the first may be none.
+// earlier returns the earlier of two times. It returns b if a is zero.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || b.Before(a) {
 		return b
@@ -120,23 +123,26 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// Taken says that a destination has everything through a sequence number.
+// OnDelivered reports a successful TransferIn. The destination has applied all messages up to the sequence number
+// through.
 func (s *Courier) Taken(to allocator.ShardID, through uint64) {
 	dest := s.destinations[to]
 	dest.inFlight--
 	dest.deliveredThrough = max(dest.deliveredThrough, through)
-	dest.retryPause, dest.failingSince = minRetryPause, time.Time{}
+	dest.retryPause = minRetryPause
+	dest.failingSince = time.Time{}
 }
 
-// Acked says that the source has forgotten what was taken, through a sequence number.
+// OnAcked reports a successful TransferAck. The source has removed all messages up to the sequence number through.
 func (s *Courier) Acked(to allocator.ShardID, through uint64) {
 	dest := s.destinations[to]
-	dest.ackInFlight, dest.ackedThrough = false, max(dest.ackedThrough, through)
+	dest.ackInFlight = false
+	dest.ackedThrough = max(dest.ackedThrough, through)
 }
 
-// Failed says that nobody knows whether a step was done. What the source has not
-// forgotten is sent again. It tells since when steps towards the destination fail,
-// and whether that is for long by now. Those that were under way at the same time count as one.
+// OnFailed reports that a proposal failed or has an unknown outcome, and schedules a retry. It returns when the
+// failures for this destination began, and whether the retry pause has reached its maximum. Deliveries that were in
+// flight together count as one failure.
 func (s *Courier) Failed(now time.Time, send Send) (since time.Time, persistent bool) {
 	dest := s.destinations[send.To]
 	if dest.failingSince.IsZero() {
@@ -149,7 +155,8 @@ func (s *Courier) Failed(now time.Time, send Send) (since time.Time, persistent 
 		if dest.mustResend {
 			return dest.failingSince, false
 		}
-		dest.mustResend, dest.deliveredThrough = true, dest.ackedThrough
+		dest.mustResend = true
+		dest.deliveredThrough = dest.ackedThrough
 	}
 	dest.retryAt = now.Add(dest.retryPause)
 	persistent = dest.retryPause == maxRetryPause

@@ -8,8 +8,8 @@ import (
 	"stockade/allocator"
 )
 
-// fakeOutbox has one message to each of some shards.
-type fakeOutbox map[allocator.ShardID]uint64 // first sequence number
+// fakeOutbox has one message for each of some shards.
+type fakeOutbox map[allocator.ShardID]uint64 // the sequence number of the message
 
 func (o fakeOutbox) Destinations() (to []allocator.ShardID) {
 	for shard := range o {
@@ -26,7 +26,7 @@ func (o fakeOutbox) Head(to allocator.ShardID, after uint64, _ int) allocator.Tr
 	return allocator.TransferIn{From: 9, First: o[to], Messages: []allocator.Message{{SKU: "a", Quantity: 1}}}
 }
 
-// destinationsOf lists where the sends go, acknowledgements as negative numbers.
+// destinationsOf lists the destination shards of proposals. Acknowledgements appear as negative numbers.
 func destinationsOf(sends []Send) (to []int) {
 	for _, s := range sends {
 		if s.Ack {
@@ -38,8 +38,8 @@ func destinationsOf(sends []Send) (to []int) {
 	return to
 }
 
-// TestMessagesArePipelined: a message goes out while the last is under way, up to a bound. The source forgets
-// them a while later, all at once.
+// TestMessagesArePipelined checks that messages are sent while earlier ones are in flight, up to MaxInFlight. One
+// delayed acknowledgement must then remove them all.
 func TestMessagesArePipelined(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	box := fakeOutbox{1: 1, 2: 7, 3: 0}
@@ -49,7 +49,7 @@ func TestMessagesArePipelined(t *testing.T) {
 		t.Helper()
 		sends, next := c.Step(now)
 		if got := destinationsOf(sends); !slices.Equal(got, want) || next != due {
-			t.Fatalf("sends %v, next at %v; want %v, and %v", got, next, want, due)
+			t.Fatalf("Step sent to %v and is next due at %v, want %v and %v", got, next, want, due)
 		}
 	}
 	step(1, 2)
@@ -72,14 +72,14 @@ func TestMessagesArePipelined(t *testing.T) {
 	box[2]++
 	step(2)
 	c.Taken(2, box[2])
-	step() // one acknowledgement at a time
+	step() // Only one acknowledgement is in flight at a time.
 	c.Acked(2, through)
 	due = now.Add(ackDelay)
 	step()
 }
 
-// TestUnacknowledgedMessagesAreResent: what was taken and not forgotten is sent again after a failure, in case it was not, once nothing else is
-// under way. What fails together is one failure.
+// TestUnacknowledgedMessagesAreResent checks that, after a failure, resending starts from the last acknowledged
+// message once nothing is in flight. Deliveries that fail together count as one failure.
 func TestUnacknowledgedMessagesAreResent(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	box := fakeOutbox{1: 5}
@@ -95,16 +95,16 @@ func TestUnacknowledgedMessagesAreResent(t *testing.T) {
 	c.Failed(now, gap[0])
 	now = now.Add(minRetryPause)
 	if sends, _ := c.Step(now); len(sends) != 0 {
-		t.Errorf("sends %v before the other step has ended", destinationsOf(sends))
+		t.Errorf("Step sent to %v while a delivery was in flight, want nothing", destinationsOf(sends))
 	}
 	c.Failed(now, gap[1])
 	if sends, _ := c.Step(now); len(sends) != 1 || sends[0].Ack {
-		t.Errorf("sends %v", destinationsOf(sends))
+		t.Errorf("after both failures, Step sent to %v, want one delivery", destinationsOf(sends))
 	}
 }
 
-// TestRetryPauseGrows while nobody takes what is sent, up to a bound; since when that is
-// so is told, and one success forgets it.
+// TestRetryPauseGrows checks that the pause doubles up to its maximum while deliveries fail, and that one success
+// resets the start of the failures.
 func TestRetryPauseGrows(t *testing.T) {
 	began := time.UnixMilli(1_000_000)
 	now := began
@@ -112,26 +112,27 @@ func TestRetryPauseGrows(t *testing.T) {
 	var pauses []time.Duration
 	for range 8 {
 		if sends, _ := c.Step(now); len(sends) != 1 {
-			t.Fatalf("%v: sends %v", now.Sub(began), destinationsOf(sends))
+			t.Fatalf("after %v, Step sent to %v, want one retry", now.Sub(began), destinationsOf(sends))
 		}
 		since, persistent := c.Failed(now, Send{To: 1})
 		if since != began || persistent != (len(pauses) >= 5) {
-			t.Errorf("after %v: failing since %v, for long: %v", pauses, since.Sub(began), persistent)
+			t.Errorf("after the pauses %v, the failures began at %v and persistent is %v, want 0s and true from the sixth failure on",
+				pauses, since.Sub(began), persistent)
 		}
 		sends, next := c.Step(now)
 		if len(sends) != 0 {
-			t.Errorf("sends %v at once", destinationsOf(sends))
+			t.Errorf("Step sent to %v right after a failure, want a pause", destinationsOf(sends))
 		}
 		pauses = append(pauses, next.Sub(now))
 		now = next
 	}
 	ms := time.Millisecond
 	if want := []time.Duration{5 * ms, 10 * ms, 20 * ms, 40 * ms, 80 * ms, 100 * ms, 100 * ms, 100 * ms}; !slices.Equal(pauses, want) {
-		t.Errorf("pauses %v, want %v", pauses, want)
+		t.Errorf("the pauses are %v, want %v", pauses, want)
 	}
 	c.Step(now)
 	c.Taken(1, 1)
 	if since, _ := c.Failed(now, Send{To: 1}); since != now {
-		t.Errorf("it fails since %v, want now", since)
+		t.Errorf("after a success, the failures began at %v, want the time of the next failure", since)
 	}
 }

@@ -7,30 +7,31 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// What a leader decides before the log: which requests wait, which are refused at once, and how much of
-// what another shard pulls is given. None of it costs a log entry.
+// This file holds the decisions that a leader makes without a log entry: which requests wait, which are rejected at
+// once, and how many units another shard gets for a pull.
 
-// Course is what becomes of a reservation that has come in.
+// Decision says what the leader does with a new reservation.
 type Course uint8
 
-// The courses.
+// These are the possible decisions.
 const (
-	// ToLog: there are units, or the log has another answer, such as the first one to its key.
+	// DecisionPropose sends the reservation to the log. Either the units are available, or the log has a different
+	// result, such as a replay.
 	ToLog Course = iota
-	// ToLine: there are units, and others who came before.
+	// DecisionEnqueue queues the reservation. The units are available, but earlier requests are waiting for them.
 	ToLine
-	// Short: there are too few here. It is refused when SoldOut says so and it is not willing to wait;
-	// else it joins the line.
+	// DecisionShortage means that this shard has too few units. The reservation is rejected if FindSoldOutLine
+	// finds a line and the request is not willing to wait. Otherwise it is queued.
 	Short
-	// ToAnchor: some SKU has no bucket here, and its anchor knows whether it exists.
+	// DecisionAskAnchor means that a SKU has no bucket in this shard. Only its anchor knows whether the SKU exists.
 	ToAnchor
 )
 
-// Receive tells the course of a reservation by what the log would answer now, and whether there is a
-// line for a SKU of it.
+// Decide returns the decision for a new reservation. outcome is the result that the reservation would have if it
+// were applied now. hasQueue says whether one of its SKUs has a wait queue.
 func Receive(outcome ledger.Outlook, hasQueue bool) Course {
 	switch {
-	case outcome.Seen: // only the log has the first answer
+	case outcome.Seen: // The key was used before, and only the log can replay its result.
 		return ToLog
 	case outcome.Code == allocator.CodeInsufficientStock:
 		return Short
@@ -42,19 +43,25 @@ func Receive(outcome ledger.Outlook, hasQueue bool) Course {
 	return ToLog
 }
 
-// OnlyShort reports whether a parked request can be refused for lack of units without asking the log,
-// which would answer o now. That is so for a reservation whose key is new and against which nothing
-// else speaks. For other commands (reserve is false) there is no such preview: another attempt of a
-// late confirmation, say, may have succeeded meanwhile, and only the log knows.
+// CanRejectWithoutLog reports whether a queued request can be rejected as out of stock without a log entry. That is
+// the case for a reservation with an unused key whose predicted outcome shows no other problem.
+//
+// Other commands (isReserve is false) have no prediction and must go through the log. For example, another attempt
+// of a late confirmation may have succeeded in the meantime.
 func OnlyShort(outcome ledger.Outlook, isReserve bool) bool {
-	return isReserve && !outcome.Seen &&
-		(outcome.Code == allocator.CodeInsufficientStock || outcome.Code == allocator.CodeSKUUnknown || outcome.Code == allocator.CodeSKUNotFound)
+	if !isReserve || outcome.Seen {
+		return false
+	}
+	code := outcome.Code
+	return code == allocator.CodeInsufficientStock || code == allocator.CodeSKUUnknown || code == allocator.CodeSKUNotFound
 }
 
-// Needs tells what a command waits for that the log found short, and whether some SKU has no bucket
-// here. A reservation, a late confirmation, which takes its units again, and a change need all their lines and
-// not only what is short now. So all its attempts stand in the same lines, and none is served after a later
-// one was refused.
+// NeedsAfterShortage returns the units that a command must wait for after the log has found too few. It also
+// reports whether one of the SKUs has no bucket in this shard, so that its policy could not be checked.
+//
+// A reservation, a late confirmation, an exchange and a change need all their lines, not only the lines that are
+// short now. All attempts of such a command therefore wait in the same queues, and an earlier attempt cannot be
+// served after a later one was rejected.
 func Needs(command []byte, result *allocator.Result) (needs []Need, policyUnchecked bool) {
 	for _, s := range result.Shortages {
 		needs = append(needs, Need{s.SKU, s.Requested})
@@ -66,7 +73,8 @@ func Needs(command []byte, result *allocator.Result) (needs []Need, policyUnchec
 	return needs, policyUnchecked
 }
 
-// linesTakenBy is what a command takes together; nil: it is about one SKU.
+// linesTakenBy returns the lines that a command takes atomically. It returns nil for other commands, which concern
+// a single SKU.
 func linesTakenBy(command []byte, result *allocator.Result) []allocator.Line {
 	cmd, err := allocator.DecodeCommand(command)
 	if err != nil {
@@ -88,7 +96,7 @@ func linesTakenBy(command []byte, result *allocator.Result) []allocator.Line {
 	return nil
 }
 
-// addedLines is what a change takes beyond what its reservation holds.
+// addedLines returns the units that a change requests beyond those that the reservation currently has.
 func addedLines(requested, current []allocator.Line) (added []allocator.Line) {
 	reserved := make(map[allocator.SKU]allocator.Quantity, len(current))
 	for _, l := range current {
@@ -103,7 +111,7 @@ func addedLines(requested, current []allocator.Line) (added []allocator.Line) {
 	return added
 }
 
-// NeedsFor is what a reservation needs.
+// NeedsFromLines converts the lines of a cart to needs.
 func NeedsFor(lines []allocator.Line) []Need {
 	needs := make([]Need, len(lines))
 	for i, l := range lines {
@@ -112,20 +120,22 @@ func NeedsFor(lines []allocator.Line) []Need {
 	return needs
 }
 
-// Levels is what a shard knows of all shards without asking.
+// Levels is the cache of the stock levels of all shards.
 type Levels interface {
-	// Cut gives the levels of all shards, if all are known, and the time up to which they are
-	// complete.
+	// Cut returns the levels of a SKU in all shards, and the time up to which they are complete. It returns false
+	// if the level of any shard is unknown.
 	Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, ok bool)
-	// SoldOut reports whether fresh levels prove that there are fewer units for sale or on their way, in
-	// all shards together.
+	// SoldOut reports whether fresh levels prove that all shards together have fewer than the given units,
+	// including units in transit.
 	SoldOut(sku allocator.SKU, units allocator.Quantity) bool
 }
 
-// SoldOut finds a line of a reservation for which there are too few units in all shards together, and
-// tells how many there are, fewer than it asks for. applied is how many commands the home had applied
-// when it saw that the reservation is short.
-func SoldOut(l Levels, lines []allocator.Line, home allocator.ShardID, applied uint64) (short allocator.Line, available allocator.Quantity, ok bool) {
+// FindSoldOutLine returns the first line for which all shards together have too few units, and the units that they
+// have. It returns false if the levels prove no such shortage, or if the home replica is behind its own shard's level
+// (see IsCaughtUp). applied is the number of commands that the replica had applied when it found the shortage.
+func SoldOut(
+	l Levels, lines []allocator.Line, home allocator.ShardID, applied uint64,
+) (short allocator.Line, available allocator.Quantity, ok bool) {
 	for _, line := range lines {
 		if !l.SoldOut(line.SKU, line.Quantity) {
 			continue
@@ -139,24 +149,25 @@ func SoldOut(l Levels, lines []allocator.Line, home allocator.ShardID, applied u
 	return short, 0, false
 }
 
-// Current reports whether a home that has applied a number of commands is at least as new as the levels'
-// report of it. If not, another node leads the shard by now, and a key that looks new here may have been
-// used there: its request must not be refused.
+// IsCaughtUp reports whether the home replica has applied at least as many commands as its shard's report in cut
+// includes. If not, another node now leads the shard and may have served a key that looks unused here. The replica
+// must then not reject requests.
 func Current(cut allocator.Cut, home allocator.ShardID, applied uint64) bool {
 	own := cut.Of(home)
 	return own != nil && own.Applied <= applied
 }
 
-// Asked is what another shard asks for.
+// PullRequest is another shard's request for units of a SKU.
 type Asked struct {
-	SKU    allocator.SKU
-	By     allocator.ShardID
-	Open   bool // it has no bucket of the SKU, and needs one
+	SKU allocator.SKU
+	By  allocator.ShardID
+	// The requester has no bucket of the SKU, and needs one even if it gets no units.
+	Open   bool
 	Claims []Claim
 }
 
-// Give decides how many units another shard gets for a pull. It returns false if there is nothing to send, not even
-// an empty bucket. The shard gets what its claims need and a part of the unclaimed units, so that its next
+// Grant decides how many units another shard gets for a pull. It returns false if there is nothing to send, not
+// even an empty bucket. The shard gets what its claims need and a part of the unclaimed units, so that its next
 // reservations need no pull. A SKU that keeps its stock at the anchor gets only what the claims need.
 func (s *Desk) Give(pull Asked) (units allocator.Quantity, ok bool) {
 	bucket := s.local.Level(pull.SKU)

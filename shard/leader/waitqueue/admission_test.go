@@ -10,7 +10,7 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// TestDecide has each outcome foreseen of a reservation, with a line and without.
+// TestDecide checks the decision for each predicted outcome, with and without a wait queue.
 func TestDecide(t *testing.T) {
 	for _, tt := range []struct {
 		o             ledger.Outlook
@@ -27,15 +27,18 @@ func TestDecide(t *testing.T) {
 		{ledger.Outlook{Code: allocator.CodeBuyerLimitExceeded}, ToLog, ToLog, false},
 	} {
 		if alone, behind := Receive(tt.o, false), Receive(tt.o, true); alone != tt.alone || behind != tt.behind {
-			t.Errorf("%+v: %d, and %d behind others; want %d, %d", tt.o, alone, behind, tt.alone, tt.behind)
+			t.Errorf("%+v: the decision is %d without a queue and %d with one, want %d and %d",
+				tt.o, alone, behind, tt.alone, tt.behind)
 		}
 		if OnlyShort(tt.o, true) != tt.onlyShort || OnlyShort(tt.o, false) {
-			t.Errorf("%+v is only short: %v", tt.o, !tt.onlyShort)
+			t.Errorf("%+v: wrong choice of rejecting without the log, want %v for a reservation and false otherwise",
+				tt.o, tt.onlyShort)
 		}
 	}
 }
 
-// TestNeedsAfterShortage: what takes units together needs all of them, whatever is short of it now.
+// TestNeedsAfterShortage checks that a command that takes several lines atomically needs all of them, whichever is
+// short.
 func TestNeedsAfterShortage(t *testing.T) {
 	a, b := allocator.Line{SKU: "a", Quantity: 1}, allocator.Line{SKU: "b", Quantity: 2}
 	short := allocator.Result{
@@ -53,16 +56,16 @@ func TestNeedsAfterShortage(t *testing.T) {
 		{&allocator.Adjust{Key: allocator.Key{1}, SKU: "b", Delta: -2}, []Need{Need(b)}},
 	} {
 		if needs, policyUnchecked := Needs(tt.cmd.AppendTo(nil), &short); !slices.Equal(needs, tt.want) || policyUnchecked {
-			t.Errorf("%T needs %v, blind: %v; want %v", tt.cmd, needs, policyUnchecked, tt.want)
+			t.Errorf("%T needs %v, and policyUnchecked is %v; want %v and false", tt.cmd, needs, policyUnchecked, tt.want)
 		}
 	}
 	short.Shortages = append(short.Shortages, allocator.Shortage{SKU: "c", Requested: 1})
 	if _, policyUnchecked := Needs((&allocator.Confirm{ID: id}).AppendTo(nil), &short); !policyUnchecked {
-		t.Error("a SKU without a bucket here is overlooked")
+		t.Error("policyUnchecked is false for a SKU without a bucket, want true")
 	}
 }
 
-// fixedLevels has levels of a few SKUs.
+// fixedLevels implements Levels with constant cuts.
 type fixedLevels map[allocator.SKU]allocator.Cut
 
 func (l fixedLevels) Cut(sku allocator.SKU) (allocator.Cut, time.Time, bool) {
@@ -74,7 +77,8 @@ func (l fixedLevels) SoldOut(sku allocator.SKU, units allocator.Quantity) bool {
 	return l[sku].Units() < units
 }
 
-// TestFindSoldOutLine needs levels of the home that are not newer than what was seen of it.
+// TestFindSoldOutLine checks that a rejection needs a report of the home shard that is not ahead of the local
+// replica.
 func TestFindSoldOutLine(t *testing.T) {
 	levels := fixedLevels{
 		"a": {{Shard: 0, Shards: 1, Known: true, Applied: 10, Available: 5}},
@@ -82,20 +86,20 @@ func TestFindSoldOutLine(t *testing.T) {
 	}
 	want := []allocator.Line{{SKU: "a", Quantity: 5}, {SKU: "b", Quantity: 3}}
 	if short, left, ok := SoldOut(levels, want, 0, 10); !ok || short.SKU != "b" || short.Quantity != 3 || left != 2 {
-		t.Errorf("%+v, %d left, %v", short, left, ok)
+		t.Errorf("got the line %+v, %d available units and %v, want 3 units of b, 2 and true", short, left, ok)
 	}
 	if _, _, ok := SoldOut(levels, want, 0, 9); ok {
-		t.Error("refused by levels that know more of the home than the home itself")
+		t.Error("found a sold-out line although the levels are ahead of the replica, want none")
 	}
 	if _, _, ok := SoldOut(levels, want, 1, math.MaxUint64); ok {
-		t.Error("refused by levels without the home")
+		t.Error("found a sold-out line although the levels lack the home shard, want none")
 	}
 	if _, _, ok := SoldOut(levels, want[:1], 0, 10); ok {
-		t.Error("refused, with enough units")
+		t.Error("found a sold-out line although there are enough units, want none")
 	}
 }
 
-// TestGrant has a bucket opened, and nothing sent that nobody asked for.
+// TestGrant checks that a donor sends something only if it has units for a claim, or can open a requested bucket.
 func TestGrant(t *testing.T) {
 	levels := fixedLocalState{"a": {Known: true, Available: 10}, "b": {Known: true}}
 	d := NewDesk(0, 2, levels)
@@ -112,12 +116,12 @@ func TestGrant(t *testing.T) {
 		{Asked{SKU: "c", By: 1, Open: true, Claims: claims}, false, 0},
 	} {
 		if units, ok := d.Give(tt.ask); ok != tt.ok || units < tt.min || units > levels[tt.ask.SKU].Available {
-			t.Errorf("%+v: %d units, %v", tt.ask, units, ok)
+			t.Errorf("the pull %+v got %d units and %v, want %d up to the available units and %v", tt.ask, units, ok, tt.min, tt.ok)
 		}
 	}
 }
 
-// TestGiveMoreThanIsLacking has a shard that lacks 4 units ask for a quantity.
+// TestGrantsGrowWithTheStock checks how many units a shard gets when it needs 4.
 func TestGrantsGrowWithTheStock(t *testing.T) {
 	const needed = 4
 	for _, tt := range []struct {
@@ -146,29 +150,28 @@ func TestGrantsGrowWithTheStock(t *testing.T) {
 	}
 }
 
-// fixedLocalState is a Local.
+// fixedLocalState implements LocalState with constant buckets.
 type fixedLocalState map[allocator.SKU]allocator.BucketReport
 
 func (l fixedLocalState) Level(sku allocator.SKU) allocator.BucketReport { return l[sku] }
 
-// TestScarceSKUsExpireAndAreBounded after a second, and bounded.
 func TestScarceSKUsExpireAndAreBounded(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	var s Scarcity
 	if !s.Empty(now) || s.Has("a", now) {
-		t.Error("something is scarce from the beginning")
+		t.Error("a new set has a scarce SKU, want it empty")
 	}
 	s.Add("a", now)
 	if !s.Has("a", now.Add(scarceDuration-1)) || s.Has("b", now) || s.Empty(now) {
-		t.Error("a is not scarce, or b is")
+		t.Error("after adding a, the set lacks a or has b, want only a")
 	}
 	if late := now.Add(scarceDuration + 1); s.Has("a", late) || !s.Empty(late) {
-		t.Error("it is never forgotten")
+		t.Error("a is still scarce after scarceDuration, want an empty set")
 	}
 	for i := range 2 * maxScarceSKUs {
 		s.Add(allocator.SKU(rune(i+1)), now)
 	}
 	if len(s.until) > maxScarceSKUs {
-		t.Errorf("%d SKUs are remembered", len(s.until))
+		t.Errorf("the set has %d SKUs, want at most %d", len(s.until), maxScarceSKUs)
 	}
 }

@@ -6,25 +6,27 @@ import (
 	"stockade/allocator"
 )
 
-// A refusal settles all attempts of a reservation that are under way at its leader. Clients and routers
-// retry when they don't know the outcome, and take a refusal for the answer to all attempts. One that is
-// still in the log or in line could otherwise find units that have come back since, and hold them for
-// nobody.
+// A rejection must cover all attempts of a reservation that are in progress at its leader. Clients and routers
+// retry when they do not know the outcome, and treat a rejection as the result of every attempt. An attempt that is
+// still in the log or in a queue could otherwise reserve units that were released later, for a client that has
+// given up.
 //
-// So a leader makes one attempt of an allocator.AttemptKey at a time. Attempts that come meanwhile get its answer, or are
-// made when nothing was done for it. Those that ask for something else are made too: what a key stands for
-// only the log knows. What an earlier leader had under way was applied before this one served, or never
-// will be. An attempt that arrives after the refusal is a new request.
+// A leader therefore runs one attempt per allocator.AttemptKey at a time. Attempts that arrive in the meantime
+// share its response, or run afterwards if it was not applied. Attempts with a different body also run afterwards,
+// because only the log knows which request the key belongs to. The attempts of an earlier leader were either
+// applied before this leader began to serve, or never will be. An attempt that arrives after the rejection is a new
+// request.
 
-// Attempts are the reservations under way at one shard's leader, by their keys. P is what stands for an
-// attempt. The zero value is ready. All methods are safe for concurrent use.
+// Attempts tracks the reservations in progress at one shard's leader by key. P is the caller's type for an attempt.
+// The zero value is ready to use. All methods are safe for concurrent use.
 type Attempts[P any] struct {
-	mu         sync.Mutex
-	inProgress map[allocator.Key][]P // the keys of which an attempt is made, with those that wait until it is answered
+	mu sync.Mutex
+	// For each key with a running attempt, inProgress holds the attempts that wait for it.
+	inProgress map[allocator.Key][]P
 }
 
-// Enter takes an attempt in. It is to be made if no other one of its key is under way; Answered must follow then.
-// Else it waits for Answered.
+// Begin registers an attempt. It returns true if no other attempt with the key is running. The caller must then run
+// the attempt and call Finish. Otherwise the attempt waits, and Finish returns it.
 func (a *Attempts[P]) Enter(key allocator.Key, p P) (first bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -39,7 +41,8 @@ func (a *Attempts[P]) Enter(key allocator.Key, p P) (first bool) {
 	return true
 }
 
-// Answered says that the first attempt has its answer, and gives those that waited for it.
+// Finish records that the running attempt of a key has its response. It returns the attempts that waited for that
+// response.
 func (a *Attempts[P]) Answered(key allocator.Key) (waiting []P) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -7,20 +7,21 @@ import (
 	"stockade/allocator"
 )
 
-// TestAttempts goes through what may become of the attempts of a key.
+// TestAttempts checks that one attempt per key runs at a time, and that its completion returns the waiting
+// attempts.
 func TestAttempts(t *testing.T) {
 	key, other := allocator.Key{1}, allocator.Key{2}
 	var all Attempts[string]
 	enter := func(key allocator.Key, p string, first bool) {
 		t.Helper()
 		if got := all.Enter(key, p); got != first {
-			t.Errorf("%s is the first: %v, want %v", p, got, first)
+			t.Errorf("beginning attempt %s returned %v, want %v", p, got, first)
 		}
 	}
 	answered := func(key allocator.Key, want ...string) {
 		t.Helper()
 		if got := all.Answered(key); !slices.Equal(got, want) {
-			t.Errorf("answered with %v, want %v", got, want)
+			t.Errorf("the waiting attempts are %v, want %v", got, want)
 		}
 	}
 	enter(key, "a1", true)
@@ -33,6 +34,6 @@ func TestAttempts(t *testing.T) {
 	enter(key, "a1", true)
 	answered(key)
 	if len(all.inProgress) != 0 {
-		t.Errorf("nothing is under way, and %d are kept", len(all.inProgress))
+		t.Errorf("%d keys remain after all attempts finished, want 0", len(all.inProgress))
 	}
 }

@@ -8,9 +8,8 @@ import (
 	"stockade/allocator"
 )
 
-// BenchmarkStep measures a step over a line in which nobody can be served, as
-// when a batch has been applied that changed the bucket. The picture tells that
-// there is nothing, so that who waits is short, or one unit too few for each.
+// BenchmarkStep measures a step over a queue in which no entry can be served, as after a log entry has changed the
+// bucket. The view shows that no shard has units.
 func BenchmarkStep(b *testing.B) {
 	for _, entries := range []int{1, 128, 1024, MaxEntries} {
 		b.Run(fmt.Sprint("entries", entries), func(b *testing.B) {
@@ -29,14 +28,14 @@ func BenchmarkStep(b *testing.B) {
 			for b.Loop() {
 				c.setAvailable("a", 0)
 				if actions, _ := c.scheduler.Step(c.now); len(actions) > 0 {
-					b.Fatal(describeActions(actions))
+					b.Fatalf("got the actions %s, want none", describeActions(actions))
 				}
 			}
 		})
 	}
 }
 
-// BenchmarkServe measures a whole line served, one entry at each step.
+// BenchmarkServe measures serving a whole queue, one entry per step.
 func BenchmarkServe(b *testing.B) {
 	const entries = 4096
 	for b.Loop() {
@@ -52,7 +51,7 @@ func BenchmarkServe(b *testing.B) {
 			c.setAvailable("a", 1)
 			actions, _ := c.scheduler.Step(c.now)
 			if len(actions) != 1 || actions[0].Kind != Propose {
-				b.Fatal(describeActions(actions))
+				b.Fatalf("got the actions %s, want one proposal", describeActions(actions))
 			}
 			c.setAvailable("a", 0)
 			c.scheduler.Done(actions[0].ID)

@@ -7,7 +7,7 @@ import (
 	"stockade/allocator"
 )
 
-// countingState counts how often the desk reads the shard's state. The desk does so whenever it serves a queue.
+// countingState counts how often the scheduler reads the shard's state, which it does whenever it serves a queue.
 type countingState struct {
 	Local
 	reads int

@@ -6,17 +6,19 @@ import (
 	"stockade/allocator"
 )
 
-// Claim is how many units an entry still lacks, and since when it has been parked.
+// Claim is the number of units that a queued request needs, and the log time at which the request was queued. Older
+// claims have priority.
 type Claim struct {
 	Parked allocator.Millis
 	Units  allocator.Quantity
 }
 
-// MaxClaims bounds the claims of one pull. Beyond it the youngest are put
-// together, as if all were as young as the last.
+// MaxClaims limits the claims of one pull. Further claims are merged into the last one, which takes the time of the
+// youngest.
 const MaxClaims = 32
 
-// addClaim adds what the next entry lacks.
+// addClaim appends a claim. It merges the claim into the last one if both have the same time or the list is full,
+// and ignores a claim without units.
 func addClaim(claims []Claim, c Claim) []Claim {
 	switch n := len(claims); {
 	case c.Units <= 0:
@@ -29,7 +31,6 @@ func addClaim(claims []Claim, c Claim) []Claim {
 	return append(claims, c)
 }
 
-// totalUnits adds claims up.
 func totalUnits(claims []Claim) (units allocator.Quantity) {
 	for _, c := range claims {
 		units += c.Units
@@ -37,7 +38,8 @@ func totalUnits(claims []Claim) (units allocator.Quantity) {
 	return units
 }
 
-// splitClaims splits claims after a number of units.
+// splitClaims splits claims into those for the first units and the rest. It divides a claim that spans the
+// boundary.
 func splitClaims(claims []Claim, units allocator.Quantity) (first, rest []Claim) {
 	for i, c := range claims {
 		if c.Units > units {
@@ -50,10 +52,12 @@ func splitClaims(claims []Claim, units allocator.Quantity) (first, rest []Claim)
 	return first, nil
 }
 
-// Yield tells how many of the available units of a SKU another shard gets for its claims, and how many
-// are left when this shard's own claims are served too. Units go to the oldest claims first, its own and
-// the other's in one order.
-func (s *Desk) Yield(sku allocator.SKU, available allocator.Quantity, requester allocator.ShardID, claims []Claim) (units, free allocator.Quantity) {
+// UnitsForClaims returns how many of a SKU's available units another shard gets for its claims. Units go to the oldest
+// claims first, whether they are this shard's or the requester's. Ties go to the lower shard ID. free is the number of
+// available units that this shard's own entries do not claim.
+func (s *Desk) Yield(
+	sku allocator.SKU, available allocator.Quantity, requester allocator.ShardID, claims []Claim,
+) (units, free allocator.Quantity) {
 	own := s.localClaims(sku)
 	free = max(0, available-totalUnits(own))
 	for _, c := range claims {
@@ -68,7 +72,8 @@ func (s *Desk) Yield(sku allocator.SKU, available allocator.Quantity, requester 
 	return units, free
 }
 
-// localClaims is what this shard's own entries need of a SKU, those in the log included.
+// localClaims returns the claims of this shard's entries on a SKU, in order of arrival. It includes proposed
+// entries, and omits entries that the cluster has too few units for.
 func (s *Desk) localClaims(sku allocator.SKU) (claims []Claim) {
 	q := s.queues[sku]
 	if q == nil {

@@ -44,7 +44,7 @@ func (s *Desk) Distribute(sku allocator.SKU, reports allocator.Cut, now allocato
 	}
 
 	var plan Distribution
-	// If the anchor's bucket looked low while the whole stock is not, every supply scan would read all shards.
+	// If the anchor's bucket looked low while the whole stock is not, every stock alert scan would read all shards.
 	surplus := unclaimed - max(share, anchor.Policy.LowAt+1)
 	for i := range others {
 		if surplus <= 0 {

@@ -1,21 +1,24 @@
-// Package waitqueue decides about requests that their home shard can't serve from its own buckets: in which
-// order they are served, which units to pull from other shards for them, when to refuse, and how many
-// units another shard may take.
+// Package waitqueue schedules the requests that their home shard cannot serve from its own buckets. It decides in
+// which order they are served, which units to pull from other shards (donors), when to reject a request, and how
+// many units to grant when another shard pulls.
 //
-// A request that is short of units is parked. Each SKU has a line, in order of arrival; a cart stands in
-// the lines of all its SKUs. Whoever comes while there is a line joins it, so nobody overtakes. The desk
-// allots the known units of a SKU to its line from the front: first those that are here, then those of
-// other shards. The SKU's anchor is asked for units before anything is known of the others. A request whose
-// units are all here is proposed; one whose units are elsewhere has them pulled; one for which there are
-// not enough in all shards together is refused. A request that is willing to wait for units to come back
-// stays instead, and keeps nothing from those behind it.
+// Each SKU has a wait queue in order of arrival. A queued request is called an entry, and a cart has a position in
+// the queue of each of its SKUs. A new request joins an existing queue, so it cannot overtake earlier ones. The
+// Scheduler assigns the known units of a SKU from the front of the queue, first those in this shard and then those
+// in other shards. It pulls from the SKU's anchor before it reads the other shards. Each entry then has one of
+// these outcomes:
+//   - If all its units are in this shard, it is proposed.
+//   - If some of its units are in other shards, they are pulled.
+//   - If all shards together have too few units, it is rejected.
+//   - If there are too few units but the entry is willing to wait for stock (a long wait), it stays in the queue.
+//     It withholds no units from the entries behind it.
 //
-// Two shards that each hold what the other needs must not swap units for ever. The rule is wound-wait
-// (Rosenkrantz, Stearns and Lewis, 1978, for locks of distributed transactions): a shard keeps the units
-// that its own older requests need and yields the others, so the oldest request of the whole cluster
-// always gets what there is. Ages are log times; ties go to the lower shard number.
+// Two shards that each have units that the other needs must not swap them forever. The package prevents that with
+// wound-wait (Rosenkrantz, Stearns and Lewis, 1978, for locks in distributed transactions). A shard keeps the units
+// that its own older requests need and grants the others, so the oldest request in the cluster always gets the
+// units that exist. Ages are compared in log time, and ties go to the lower shard ID.
 //
-// The package is a step machine: events go in, actions come out as data. It reads no clock, starts no
-// goroutine and does no I/O, so it can be simulated. Nothing here sells anything: the log decides every
-// sale. But a refusal is final, so it needs a complete and consistent picture of all shards.
+// The package is a pure state machine. The caller reports events and gets back actions. The package reads no clock,
+// starts no goroutine and does no I/O, so it can be simulated. Only the log sells units. A rejection needs no log
+// entry but is final, so it must be based on a complete and consistent view of all shards.
 package waitqueue

@@ -9,7 +9,7 @@ import (
 	"stockade/allocator"
 )
 
-// planWithoutFaults is a random plan without failures.
+// planWithoutFaults draws a plan without faults.
 func planWithoutFaults(r *rand.Rand) plan {
 	return plan{
 		shards: 1 + r.IntN(5), skus: 1 + r.IntN(3), stock: quantityBetween(0, 6), orders: 1 + r.IntN(20),
@@ -19,50 +19,53 @@ func planWithoutFaults(r *rand.Rand) plan {
 	}
 }
 
-// planWithFaults is one with losses, repetitions and changes of leaders.
+// planWithFaults draws a plan with lost and duplicated messages and leader changes.
 func planWithFaults(r *rand.Rand) plan {
 	p := planWithoutFaults(r)
-	p.loss, p.duplicateDelivery, p.elections = r.Float64()*0.3, r.Float64()*0.5, r.IntN(6)
+	p.loss = r.Float64() * 0.3
+	p.duplicateDelivery = r.Float64() * 0.5
+	p.elections = r.IntN(6)
 	return p
 }
 
-// TestOrdersAreDecided runs random clusters without failures: everybody is served,
-// or refused for the right reason, soon.
+// TestOrdersAreDecided runs random clusters without faults. Every order must quickly be served, or rejected for the
+// right reason.
 func TestOrdersAreDecided(t *testing.T) {
 	simulate(t, 400, planWithoutFaults, checkDecidedQuickly)
 }
 
-// TestCartsAreDecided does so with carts, which take what others need. Somebody
-// gets his.
+// TestCartsAreDecided does the same with carts that compete for units. At least one cart must be served if the
+// stock allows it.
 func TestCartsAreDecided(t *testing.T) {
-	simulate(t, 400, planWithCarts, func(w *simulation) error {
-		if err := checkDecidedQuickly(w); err != nil {
+	simulate(t, 400, planWithCarts, func(sim *simulation) error {
+		if err := checkDecidedQuickly(sim); err != nil {
 			return err
 		}
-		return checkSomeServed(w)
+		return checkSomeServed(sim)
 	})
 }
 
-// TestOrdersOutliveFailures loses and repeats messages, and desks with everybody
-// in line: with enough time everybody gets his verdict all the same.
+// TestOrdersOutliveFailures loses and duplicates messages, and changes leaders, which discards their queues. Every
+// order must still get a decision.
 func TestOrdersOutliveFailures(t *testing.T) {
 	simulate(t, 400, planWithFaults, checkAllDecided)
 }
 
-// TestReturnedUnitsAreSold cancels half of what was served, to carts and to
-// orders that wait in line.
+// TestReturnedUnitsAreSold cancels half of the served orders while carts and long waits compete for the units.
 func TestReturnedUnitsAreSold(t *testing.T) {
 	simulate(t, 400, planWithCancellations, checkAllDecided)
 }
 
-// planWithCarts has carts of three SKUs.
+// planWithCarts draws a plan without faults whose carts have up to three SKUs.
 func planWithCarts(r *rand.Rand) plan {
 	p := planWithoutFaults(r)
-	p.skus, p.lines, p.shards = 3, 3, 4
+	p.skus = 3
+	p.lines = 3
+	p.shards = 4
 	return p
 }
 
-// planWithCancellations is rough, and half of what was served comes back.
+// planWithCancellations draws a plan with faults and long waits, in which half of the served orders are canceled.
 func planWithCancellations(r *rand.Rand) plan {
 	p := planWithFaults(r)
 	p.skus, p.lines = 3, 1+r.IntN(3)
@@ -70,69 +73,70 @@ func planWithCancellations(r *rand.Rand) plan {
 	return p
 }
 
-// checkAllDecided reports whether all orders ended with a verdict.
-func checkAllDecided(w *simulation) error {
-	for _, o := range w.orders {
+// checkAllDecided returns an error unless every order was served, rejected or abandoned.
+func checkAllDecided(sim *simulation) error {
+	for _, o := range sim.orders {
 		if o.outcome != "served" && !rejectionOutcomes[o.outcome] && !o.abandoned {
-			return w.failure("order %d %v at shard %d ended %s", o.number, o.needs, o.home.shard, o.outcome)
+			return sim.failure("order %d %v at shard %d ended as %q, want it served or rejected",
+				o.number, o.needs, o.home.shard, o.outcome)
 		}
 	}
 	return nil
 }
 
-// checkDecidedQuickly reports whether they did within the time of some looks.
-func checkDecidedQuickly(w *simulation) error {
-	for _, o := range w.orders {
+// checkDecidedQuickly is like checkAllDecided, but also limits each order to the time of a few reads.
+func checkDecidedQuickly(sim *simulation) error {
+	for _, o := range sim.orders {
 		if o.took > 250*time.Millisecond {
-			return w.failure("order %d %v at shard %d took %v", o.number, o.needs, o.home.shard, o.took)
+			return sim.failure("order %d %v at shard %d took %v, want at most 250ms", o.number, o.needs, o.home.shard, o.took)
 		}
 	}
-	return checkAllDecided(w)
+	return checkAllDecided(sim)
 }
 
-// checkSomeServed reports whether anybody was served if anybody could have been.
-func checkSomeServed(w *simulation) error {
-	for _, o := range w.orders {
-		possible := !slices.ContainsFunc(o.needs, func(n Need) bool { return w.initialStock[n.SKU] < n.Quantity })
-		if possible && !slices.ContainsFunc(w.orders, func(o *order) bool { return o.outcome == "served" }) {
-			return w.failure("nobody was served, but order %d could have been", o.number)
+// checkSomeServed returns an error if no order was served although the initial stock was enough for one.
+func checkSomeServed(sim *simulation) error {
+	for _, o := range sim.orders {
+		possible := !slices.ContainsFunc(o.needs, func(n Need) bool { return sim.initialStock[n.SKU] < n.Quantity })
+		if possible && !slices.ContainsFunc(sim.orders, func(o *order) bool { return o.outcome == "served" }) {
+			return sim.failure("no order was served, want at least one because the stock covers order %d", o.number)
 		}
 	}
 	return nil
 }
 
-// TestTwoHomesDoNotSwapUnits has two homes need two units and one, at the same
-// time or not, where there are none to three in each: who can be served is, and
-// three transfers are enough.
+// TestTwoHomesDoNotSwapUnits has two shards request two units and one unit at about the same time, while each shard
+// has 0 to 3 units. Every order that can be served must be, with at most three transfers.
 func TestTwoHomesDoNotSwapUnits(t *testing.T) {
 	limit := 0
 	simulate(t, 1000, func(r *rand.Rand) plan {
 		return plan{
 			shards: 2, skus: 1, stock: quantityBetween(0, 3), timeout: time.Second,
 			maxDelay: time.Duration(r.IntN(4000)) * time.Microsecond, useLevels: r.IntN(2) == 0,
-			setup: func(w *simulation) {
+			setup: func(sim *simulation) {
 				first := r.IntN(2)
 				for i, units := range []allocator.Quantity{2, 1} {
-					o := &order{number: i + 1, home: w.shards[(first+i)%2]}
-					w.placeOrder(o, []allocator.Line{{SKU: w.skus[0], Quantity: units}}, time.Duration(r.IntN(5000))*time.Microsecond)
+					o := &order{number: i + 1, home: sim.shards[(first+i)%2]}
+					sim.placeOrder(o, []allocator.Line{{SKU: sim.skus[0], Quantity: units}}, time.Duration(r.IntN(5000))*time.Microsecond)
 				}
 			},
 		}
-	}, func(w *simulation) error {
-		sku := w.skus[0]
-		limit = max(limit, w.transfers[sku])
-		if w.transfers[sku] > 3 {
-			return w.failure("%d transfers", w.transfers[sku])
+	}, func(sim *simulation) error {
+		sku := sim.skus[0]
+		limit = max(limit, sim.transfers[sku])
+		if sim.transfers[sku] > 3 {
+			return sim.failure("got %d transfers, want at most 3", sim.transfers[sku])
 		}
-		for _, o := range w.orders {
-			if o.outcome != "served" && w.clusterUnits(sku) >= o.needs[0].Quantity {
-				return w.failure("order %d ended %s, but %d units are left", o.number, o.outcome, w.clusterUnits(sku))
+		for _, o := range sim.orders {
+			if o.outcome != "served" && sim.clusterUnits(sku) >= o.needs[0].Quantity {
+				return sim.failure("order %d ended as %q with %d units left, want it served",
+					o.number, o.outcome, sim.clusterUnits(sku))
 			}
 		}
-		return checkDecidedQuickly(w)
+		return checkDecidedQuickly(sim)
 	})
 	if limit == 0 {
-		t.Error("nothing was ever moved")
+		t.Error("no run made a transfer, want at least one")
 	}
 	t.Logf("at most %d transfers", limit)
 }

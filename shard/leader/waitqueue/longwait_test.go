@@ -8,17 +8,16 @@ import (
 	"stockade/shard/leader/waitqueue"
 )
 
-// emptyShard is a shard without any unit.
+// emptyShard is a shard that has an empty bucket of every SKU.
 type emptyShard struct{}
 
-// Level implements waitqueue.Local.
+// Level implements waitqueue.LocalState.
 func (emptyShard) Level(sku allocator.SKU) allocator.BucketReport {
 	return allocator.BucketReport{SKU: sku, Known: true, Shards: 2}
 }
 
-// TestLongWaitsLeaveRoomForOtherEntries: proposals that wait for units to come back take a part of
-// the places only. Those that have no time find one, and a wait that ends makes
-// room for the next.
+// TestLongWaitsLeaveRoomForOtherEntries checks that long waits fill only a part of the scheduler, that other
+// requests can use the rest, and that a wait that ends frees its slot.
 func TestLongWaitsLeaveRoomForOtherEntries(t *testing.T) {
 	d := waitqueue.NewDesk(0, 2, emptyShard{})
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -32,19 +31,19 @@ func TestLongWaitsLeaveRoomForOtherEntries(t *testing.T) {
 	}
 	for i := range waitqueue.MaxPatient {
 		if !park(time.Second) {
-			t.Fatalf("no room for number %d that waits", i+1)
+			t.Fatalf("long wait %d was rejected, want it queued", i+1)
 		}
 	}
 	if park(time.Second) {
-		t.Error("more wait than should")
+		t.Error("a long wait beyond the limit was queued, want it rejected")
 	}
 	for i := range waitqueue.MaxEntries - waitqueue.MaxPatient {
 		if !park(0) {
-			t.Fatalf("no room for number %d that has no time", i+1)
+			t.Fatalf("request %d without a long wait was rejected, want it queued", i+1)
 		}
 	}
 	if park(0) {
-		t.Error("more are parked than should be")
+		t.Error("a request beyond MaxEntries was queued, want it rejected")
 	}
 	now = now.Add(2 * time.Second)
 	d.Picture("a", now, allocator.Cut{{Shard: 0, Shards: 2, Known: true}, {Shard: 1, Shards: 2, Known: true}}, nil, true)
@@ -56,11 +55,11 @@ func TestLongWaitsLeaveRoomForOtherEntries(t *testing.T) {
 		}
 	}
 	if rejected != waitqueue.MaxEntries || d.Waiting("a") != 0 {
-		t.Fatalf("%d were refused, %d are left", rejected, d.Waiting("a"))
+		t.Fatalf("%d entries were rejected and %d remain, want all rejected", rejected, d.Waiting("a"))
 	}
 	for i := range waitqueue.MaxPatient {
 		if !park(time.Second) {
-			t.Fatalf("afterwards there is no room for number %d that waits", i+1)
+			t.Fatalf("after the queue emptied, long wait %d was rejected, want it queued", i+1)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"stockade/allocator"
 )
 
-// invariantChecker checks that what a desk wants done fits together, whatever it is told.
+// invariantChecker sends random events to a Scheduler, and checks that its actions are consistent with each other.
 type invariantChecker struct {
 	t           *rapid.T
 	scheduler   *Desk
@@ -42,26 +42,26 @@ func newInvariantChecker(t *rapid.T) *invariantChecker {
 	return w
 }
 
-// Level implements Local.
+// Level implements LocalState.
 func (w *invariantChecker) Level(sku allocator.SKU) allocator.BucketReport { return *w.buckets[sku] }
 
-// step has the desk go on, and checks what it wants.
+// step runs one step of the scheduler and checks its actions.
 func (w *invariantChecker) step() {
 	actions, next := w.scheduler.Step(w.now)
 	for _, a := range actions {
 		w.checkAction(a)
 	}
 	if !next.IsZero() && !next.After(w.now) {
-		w.t.Fatalf("the next step is due at once: that has no end")
+		w.t.Fatalf("the next step is due at once, want a later time so that the caller does not spin")
 	}
 	if w.scheduler.Len() > 0 && next.IsZero() && len(w.proposed) == 0 {
-		w.t.Fatalf("%d in line, and nothing will ever happen", w.scheduler.Len())
+		w.t.Fatalf("%d entries are queued without a timer or a proposal, want a next step", w.scheduler.Len())
 	}
 	if w.scheduler.Len() != len(w.queued) {
-		w.t.Fatalf("%d in line, want %d", w.scheduler.Len(), len(w.queued))
+		w.t.Fatalf("%d entries are queued, want %d", w.scheduler.Len(), len(w.queued))
 	}
 	if again, _ := w.scheduler.Step(w.now); len(again) > 0 {
-		w.t.Fatalf("nothing has happened, and it goes on: %s", describeActions(again))
+		w.t.Fatalf("a second step without events returned %s, want no actions", describeActions(again))
 	}
 }
 
@@ -70,35 +70,39 @@ func (w *invariantChecker) checkAction(a Action) {
 	switch a.Kind {
 	case Propose, Refuse, Late:
 		if _, ok := w.queued[a.ID]; !ok || w.proposed[a.ID] {
-			w.t.Fatalf("entry %d is answered or proposed already: %s", a.ID, describeAction(a))
+			w.t.Fatalf("entry %d has left or is proposed, but got the action %s, want none", a.ID, describeAction(a))
 		}
 		if a.Kind == Propose {
 			w.proposed[a.ID] = true
 			return
 		}
 		if a.Kind == Refuse && !a.Unknown && (a.Units >= a.Quantity || w.now.Before(w.waitUntil[a.ID])) {
-			w.t.Fatalf("%s with %d units, waits until %v", describeAction(a), a.Units, w.waitUntil[a.ID])
+			w.t.Fatalf("got %s with %d available units and a wait until %v, want a rejection only for a shortage after the wait",
+				describeAction(a), a.Units, w.waitUntil[a.ID])
 		}
 		if a.Kind == Late && w.now.Before(w.deadline[a.ID]) {
-			w.t.Fatalf("%s before its time", describeAction(a))
+			w.t.Fatalf("got %s before the deadline, want the entry to stay", describeAction(a))
 		}
 		delete(w.queued, a.ID)
 	case Look:
-		if w.activeReads[a.SKU]++; w.activeReads[a.SKU] > 1 {
-			w.t.Fatalf("it looks twice at %s", a.SKU)
+		w.activeReads[a.SKU]++
+		if w.activeReads[a.SKU] > 1 {
+			w.t.Fatalf("got a second concurrent read of %s, want one at a time", a.SKU)
 		}
 	case Pull:
-		if a.Giver == w.scheduler.home || a.Giver >= checkedShards || !a.Open && a.Quantity == 0 || totalUnits(a.Claims) != a.Quantity || len(a.Claims) > MaxClaims {
-			w.t.Fatal(describeAction(a))
+		validDonor := a.Giver != w.scheduler.home && a.Giver < checkedShards
+		validClaims := totalUnits(a.Claims) == a.Quantity && len(a.Claims) <= MaxClaims
+		if !validDonor || !validClaims || !a.Open && a.Quantity == 0 {
+			w.t.Fatalf("got %s, want a non-empty pull from another shard with matching claims", describeAction(a))
 		}
 		if w.activePulls[a.SKU][a.Giver] {
-			w.t.Fatalf("shard %d is asked twice for %s", a.Giver, a.SKU)
+			w.t.Fatalf("shard %d got a second concurrent pull of %s, want one at a time", a.Giver, a.SKU)
 		}
 		w.activePulls[a.SKU][a.Giver] = true
 	}
 }
 
-// enqueue has somebody come in.
+// enqueue queues a random request.
 func (w *invariantChecker) enqueue(t *rapid.T) {
 	a := Arrival{Blind: rapid.Bool().Draw(t, "blind"), Parked: allocator.Millis(rapid.IntRange(1, 1000).Draw(t, "age"))}
 	for _, sku := range checkedSKUs {
@@ -114,14 +118,16 @@ func (w *invariantChecker) enqueue(t *rapid.T) {
 		a.WaitUntil = w.now.Add(drawDuration(t))
 	}
 	id, _ := w.scheduler.Park(a)
-	w.queued[id], w.waitUntil[id], w.deadline[id] = a.Needs, a.WaitUntil, a.Deadline
+	w.queued[id] = a.Needs
+	w.waitUntil[id] = a.WaitUntil
+	w.deadline[id] = a.Deadline
 }
 
 func drawDuration(t *rapid.T) time.Duration {
 	return time.Duration(rapid.IntRange(0, 2000).Draw(t, "ms")) * time.Millisecond
 }
 
-// takeProposedEntry draws an entry whose proposal is under way; zero: there is none.
+// takeProposedEntry draws a proposed entry and marks it as no longer proposed. It returns 0 if there is none.
 func (w *invariantChecker) takeProposedEntry(t *rapid.T) ID {
 	if len(w.proposed) == 0 {
 		return 0
@@ -134,7 +140,7 @@ func (w *invariantChecker) takeProposedEntry(t *rapid.T) ID {
 	return id
 }
 
-// deliverView answers a look, or tells what nobody has asked for.
+// deliverView reports a random read of a SKU, whether or not the scheduler asked for one.
 func (w *invariantChecker) deliverView(t *rapid.T) {
 	sku := rapid.SampledFrom(checkedSKUs).Draw(t, "sku")
 	var cut allocator.Cut
@@ -146,7 +152,8 @@ func (w *invariantChecker) deliverView(t *rapid.T) {
 		} else if rapid.IntRange(0, 9).Draw(t, "silent") == 0 {
 			missing = append(missing, i)
 			continue
-		} else if r.Known = rapid.Bool().Draw(t, "known"); r.Known {
+		} else if rapid.Bool().Draw(t, "known") {
+			r.Known = true
 			r.Available = allocator.Quantity(rapid.IntRange(0, 4).Draw(t, "available"))
 			acked := allocator.Quantity(rapid.IntRange(0, 2).Draw(t, "acked"))
 			r.Flows = []allocator.Flow{{Peer: w.scheduler.home, Sent: acked + allocator.Quantity(rapid.IntRange(0, 2).Draw(t, "sent")), Acked: acked}}
@@ -159,7 +166,7 @@ func (w *invariantChecker) deliverView(t *rapid.T) {
 	w.scheduler.Picture(sku, asOf, cut, missing, rapid.Bool().Draw(t, "final"))
 }
 
-// finishPull answers an ask.
+// finishPull completes one pull of a random SKU, if there is one.
 func (w *invariantChecker) finishPull(t *rapid.T) {
 	sku := rapid.SampledFrom(checkedSKUs).Draw(t, "sku")
 	for donor := range allocator.ShardID(checkedShards) {
@@ -171,9 +178,9 @@ func (w *invariantChecker) finishPull(t *rapid.T) {
 	}
 }
 
-// TestSchedulerIsConsistent tells a desk anything in any order. Everybody is answered
-// once; nobody is proposed who is being proposed; a giver is asked once at a time,
-// and never itself; and when nothing happens it does nothing.
+// TestSchedulerIsConsistent sends random events to a Scheduler in any order. Each entry must end once, and must not
+// be proposed twice at a time. A donor must have one pull per SKU at a time, and must not be the home shard. A step
+// without events must return no actions.
 func TestSchedulerIsConsistent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newInvariantChecker(t)

@@ -10,38 +10,45 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/testseed"
 )
 
 const (
-	// protocolSeeds is how many random clusters one run of the test has; make sim
-	// asks for more.
+	// protocolSeeds is the default number of random clusters that TestProtocol runs. "make sim" sets a higher
+	// number in protocolSeedsEnv.
 	protocolSeeds    = 300
 	protocolSeedsEnv = "STOCKADE_SIM_SEEDS"
 
-	// protocolSeedEnv has the test run one seed alone. There is no goroutine, so
-	// it is the same run to the last step.
-	protocolSeedEnv = "STOCKADE_SIM_SEED"
-
-	// shrinkSeeds is how many seeds a smaller plan is tried with before it counts
-	// as one that does not fail.
+	// shrinkSeeds is the number of seeds that a smaller plan must pass before it counts as not failing.
 	shrinkSeeds = 40
 )
 
-// planWithAllFaults is a plan with every fault at once.
+// planWithAllFaults draws a plan that can combine all kinds of faults and requests.
 func planWithAllFaults(r *rand.Rand) plan {
 	p := planWithCancellations(r)
 	p.orders = 1 + r.IntN(40)
-	p.cancel, p.confirm, p.resend, p.drop = r.Float64()/2, r.Float64(), r.Float64()/2, r.Float64()
+	p.cancel = r.Float64() / 2
+	p.confirm = r.Float64()
+	p.resend = r.Float64() / 2
+	p.drop = r.Float64()
 	p.restarts = r.IntN(6)
-	p.retry, p.overtake, p.keyReuse = r.Float64()/2, r.Float64()/4, r.Float64()/4
-	if r.IntN(4) == 0 { // enough that pulls bring more than is lacking
-		p.stock, p.quantity, p.demand = quantityBetween(0, 150), 60, 2000
+	p.retry = r.Float64() / 2
+	p.overtake = r.Float64() / 4
+	p.keyReuse = r.Float64() / 4
+	if r.IntN(4) == 0 { // Use enough stock that pulls get extra units.
+		p.stock = quantityBetween(0, 150)
+		p.quantity = 60
+		p.demand = 2000
 	}
 	if r.IntN(3) > 0 {
 		p.ttl = time.Duration(20+r.IntN(300)) * time.Millisecond
 	}
-	p.restock, p.adjust, p.pause = r.IntN(4), r.IntN(4), max(0, r.IntN(4)-1)
-	p.extend, p.partialConfirm, p.returns = r.Float64()/2, r.Float64(), r.Float64()
+	p.restock = r.IntN(4)
+	p.adjust = r.IntN(4)
+	p.pause = max(0, r.IntN(4)-1)
+	p.extend = r.Float64() / 2
+	p.partialConfirm = r.Float64()
+	p.returns = r.Float64()
 	if r.IntN(3) == 0 {
 		p.buyerLimit, p.buyers = p.quantity+quantityBetween(0, 3)(r), 1+r.IntN(4)
 	}
@@ -51,18 +58,17 @@ func planWithAllFaults(r *rand.Rand) plan {
 	return p
 }
 
-// TestProtocol runs whole sales over an abstract log: routed orders with retries
-// and repetitions, waiting, pulls, transfers, extensions, expiry, confirmations,
-// cancellations, returns, deposits, corrections, pauses, limits of buyers, with
-// messages lost and late, terms that end with commands under way, replicas
-// restarted from snapshots, and a split at some moment. Each order gets a verdict, each verdict is kept, and
-// no unit is lost, made, or denied while it was there all the time.
+// TestProtocol simulates whole sales over an abstract log. The sales include retries, duplicates, long waits,
+// pulls, transfers, extensions, expiry, confirmations, cancellations, returns, restocks, adjustments, pauses and
+// per-buyer limits. The faults include lost and late messages, terms that end with commands in flight, restarts
+// from snapshots and a cluster split.
+//
+// Every order must get a decision, and every decision must hold. No unit may be lost or created, and no order may
+// be rejected while its units were available throughout.
+//
+// The simulation has no goroutines, so setting testseed.Env repeats one run exactly.
 func TestProtocol(t *testing.T) {
-	if fixed := os.Getenv(protocolSeedEnv); fixed != "" {
-		seed, err := strconv.ParseUint(fixed, 10, 64)
-		if err != nil {
-			t.Fatalf("%s: %v", protocolSeedEnv, err)
-		}
+	if seed, ok := testseed.FromEnv(t); ok {
 		if _, err := runProtocol(t, seed, planWithAllFaults(planRand(seed))); err != nil {
 			t.Fatal(err)
 		}
@@ -75,7 +81,7 @@ func TestProtocol(t *testing.T) {
 	if asked := os.Getenv(protocolSeedsEnv); asked != "" {
 		var err error
 		if seeds, err = strconv.ParseUint(asked, 10, 64); err != nil {
-			t.Fatalf("%s: %v", protocolSeedsEnv, err)
+			t.Fatalf("%s is invalid (%v), want a number of seeds", protocolSeedsEnv, err)
 		}
 	}
 	var all eventCounts
@@ -86,31 +92,31 @@ func TestProtocol(t *testing.T) {
 		all.add(n)
 		if err != nil {
 			small, at, smallErr := shrink(t, p, seed, err)
-			t.Fatalf("again: %s=%d go test -count=1 -run '^TestProtocol$' ./shard/leader/waitqueue\n"+
-				"the smallest like it, seed %d of %+v: %v", protocolSeedEnv, seed, at, small, smallErr)
+			t.Fatalf("repeat with: %s=%d go test -count=1 -run '^TestProtocol$' ./shard/leader/waitqueue\n"+
+				"the smallest failing plan is seed %d of %+v: %v", testseed.Env, seed, at, small, smallErr)
 		}
 	}
 	t.Logf("%d seeds from %d: %+v", seeds, first, all)
 	if seeds >= protocolSeeds && all.hasZeroCount() {
-		t.Error("something never happens")
+		t.Error("some kind of event never occurred, want every count above 0")
 	}
 }
 
-// eventCounts counts what happened in runs.
+// eventCounts counts the events of simulation runs, to show that the runs cover every case.
 type eventCounts struct {
 	steps, reservations, confirms, expiries int
-	earlyRejections                         int // refusals before the log
-	extraGrants                             int // pulls that brought more than was lacking
+	earlyRejections                         int // rejections without a log entry
+	extraGrants                             int // pulls that got more units than they requested
 	restarts, drops, duplicates, retries    int
-	lostResponses                           int // confirmations and cancellations without an answer
-	overtaken                               int // attempts that came after the refusal of a later one
+	lostResponses                           int // responses to tasks that were lost
+	overtaken                               int // attempts that arrived after a later attempt was rejected
 	restocks                                int
-	increases, decreases                    int // corrections of the count
+	increases, decreases                    int // adjustments
 	extensions, partialConfirms, returns    int
-	pauses                                  int // that all shards went by
-	paused, limited, reused                 int // refusals for these reasons
-	tasksServed, tasksRejected              int // tasks that got the units they lacked, or were refused them
-	splits, moved                           int // and orders that another shard decides since then
+	pauses                                  int // pauses that took effect in all shards
+	paused, limited, reused                 int // rejections for these reasons
+	tasksServed, tasksRejected              int // tasks that waited for units and got them, or were rejected
+	splits, moved                           int // cluster splits, and orders that were redirected after one
 	topUps                                  int // transfers that an anchor made without a pull
 	lateReads                               int // reads that were completed after a partial result
 	backlogs                                int // steps after which pulls waited for their window
@@ -132,62 +138,67 @@ func (t *eventCounts) add(n eventCounts) {
 	}
 }
 
-// hasZeroCount reports whether anything never happened.
+// hasZeroCount reports whether some kind of event never occurred.
 func (t *eventCounts) hasZeroCount() bool {
 	return slices.ContainsFunc(t.counters(), func(n *int) bool { return *n == 0 })
 }
 
-// TestProtocolIsDeterministic runs some seeds twice: it is the same script.
+// TestProtocolIsDeterministic runs some seeds twice, and expects the same trace.
 func TestProtocolIsDeterministic(t *testing.T) {
 	for range 5 {
-		seed := rand.Uint64()
+		seed, fixed := testseed.FromEnv(t)
+		if !fixed {
+			seed = rand.Uint64()
+		}
 		trace := func() string {
-			w := newSimulation(t, seed, planWithAllFaults(planRand(seed)))
-			if err := w.run(); err != nil {
+			sim := newSimulation(t, seed, planWithAllFaults(planRand(seed)))
+			if err := sim.run(); err != nil {
 				return err.Error()
 			}
-			return w.failure("the script").Error()
+			return sim.failure("the trace").Error()
 		}
 		first, second := trace(), trace()
 		if first != second {
-			t.Errorf("seed %d is another run the second time", seed)
+			t.Errorf("two runs with %s=%d have different traces, want the same", testseed.Env, seed)
 		}
 	}
 }
 
-// A state machine that stops, or a panic, fails with the script of the run.
+// A panic, or an error of the ledger, must fail with the trace of the run.
 func TestPanicReportsTrace(t *testing.T) {
-	w := newSimulation(t, 1, planWithAllFaults(planRand(1)))
-	w.after(time.Millisecond, func() string { return "a planted panic" }, func() { panic("planted") })
-	err := w.run()
+	sim := newSimulation(t, 1, planWithAllFaults(planRand(1)))
+	sim.after(time.Millisecond, func() string { return "a planted panic" }, func() { panic("planted") })
+	err := sim.run()
 	if err == nil || !strings.Contains(err.Error(), "planted") || !strings.Contains(err.Error(), " ms  a planted panic") {
-		t.Errorf("got %v", err)
+		t.Errorf("the run returned %v, want an error with the panic and its trace", err)
 	}
 }
 
 func planRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 3)) }
 
-// runProtocol runs one plan to its end.
+// runProtocol runs one plan to its end, and checks the final state.
 func runProtocol(t testing.TB, seed uint64, p plan) (n eventCounts, err error) {
-	w := newSimulation(t, seed, p)
-	err = w.run()
-	if err == nil { // late confirmations, ends of holds, repetitions
-		err = w.runFor(p.ttl*3/2 + maxDuplicateDelay)
+	sim := newSimulation(t, seed, p)
+	err = sim.run()
+	if err == nil { // Continue for late confirmations, expiries and duplicates.
+		err = sim.runFor(p.ttl*3/2 + maxDuplicateDelay)
 	}
 	if err == nil {
-		err = checkAllDecided(w)
+		err = checkAllDecided(sim)
 	}
 	if err == nil {
-		err = checkReservations(w)
+		err = checkReservations(sim)
 	}
-	w.counts.steps = w.steps
-	return w.counts, err
+	sim.counts.steps = sim.steps
+	return sim.counts, err
 }
 
-// shrink makes a plan that fails smaller for as long as one of a few seeds fails:
-// fewer orders and parts, then one fault after the other left out.
+// shrink reduces a failing plan for as long as one of a few seeds still fails. It lowers the numbers of orders,
+// shards and SKUs, and removes one kind of fault after another.
 func shrink(t testing.TB, p plan, first uint64, firstErr error) (small plan, seed uint64, smallest error) {
-	small, seed, smallest = p, first, firstErr
+	small = p
+	seed = first
+	smallest = firstErr
 	for again := true; again; {
 		again = false
 		for _, change := range shrinkSteps {
@@ -196,7 +207,10 @@ func shrink(t testing.TB, p plan, first uint64, firstErr error) (small plan, see
 				continue
 			}
 			if s, err := firstFailure(t, candidate); err != nil {
-				small, seed, smallest, again = candidate, s, err, true
+				small = candidate
+				seed = s
+				smallest = err
+				again = true
 			}
 		}
 	}
@@ -212,7 +226,7 @@ func firstFailure(t testing.TB, p plan) (uint64, error) {
 	return 0, nil
 }
 
-// shrinkSteps are the ways to make a plan smaller; false: it is that small.
+// shrinkSteps lists the ways to reduce a plan. A step returns false if it cannot reduce the plan further.
 var shrinkSteps = []func(*plan) bool{
 	func(p *plan) bool { return shrinkValue(&p.orders, 1) },
 	func(p *plan) bool { return shrinkValue(&p.shards, 1) },
@@ -239,12 +253,19 @@ var shrinkSteps = []func(*plan) bool{
 	func(p *plan) bool { return shrinkValue(&p.partialConfirm, 0) },
 	func(p *plan) bool { return shrinkValue(&p.returns, 0) },
 	func(p *plan) bool { return shrinkValue(&p.buyerLimit, 0) },
-	func(p *plan) bool { was := p.split; p.split = false; return was },
-	func(p *plan) bool { was := p.distribute; p.distribute = false; return was },
+	func(p *plan) bool { return disable(&p.split) },
+	func(p *plan) bool { return disable(&p.distribute) },
 }
 
-// shrinkValue takes a whole number half of the way to its least value, anything else all
-// of it.
+// disable clears a flag, and reports whether it was set.
+func disable(flag *bool) bool {
+	wasSet := *flag
+	*flag = false
+	return wasSet
+}
+
+// shrinkValue moves an int halfway to least, and sets a value of any other type to least. It returns false if the
+// value is not above least.
 func shrinkValue[T int | float64 | time.Duration | allocator.Quantity](v *T, least T) bool {
 	if *v <= least {
 		return false

@@ -8,32 +8,31 @@ import (
 	"stockade/allocator"
 )
 
-// pullLagSeconds is the age of a level when the ask based on it is decided, in seconds: 10 to 20 ms of coalescing, and the way.
+// pullLagSeconds is the typical age of a donor's level when the donor decides a pull that is based on it. It covers
+// the 10 to 20 ms between level updates, and the network latency.
 const pullLagSeconds = 0.02
 
-// donorStock is what another shard has of a SKU, and how many units a second are asked for there.
+// donorStock is another shard's stock of a SKU. Rate is the demand at that shard in units per second.
 type donorStock struct {
 	Shard     allocator.ShardID
 	Available allocator.Quantity
 	Rate      float64
 }
 
-// plannedPull is what a home shard asks of one giver.
+// plannedPull is the quantity to request from one donor.
 type plannedPull struct {
 	Giver    allocator.ShardID
 	Quantity allocator.Quantity
 }
 
-// planPulls decides which shards a home that lacks need units asks, and for how many: a
-// shard with many units first, then the next, until the need is met. The quantities
-// add up to the need, or to all there is elsewhere if that is less. None is more than
-// its giver has by its level. It is empty when nobody has any.
+// planPulls chooses the shards to pull from when the home shard lacks need units. It starts with a shard that has
+// many units, and adds shards until the need is met. The quantities add up to the need, or to all units in other
+// shards if that is less. No quantity exceeds its donor's level. The result is empty if no other shard has units.
 //
-// Levels are some milliseconds old, and a shard that sells fast has less when the ask
-// arrives. So givers are sorted by what they will have left then, and only by its order
-// of magnitude. Givers of the same power of two come in an order that differs by home
-// and turn. Otherwise all homes that are short at the end of a sale would ask the same
-// giver, and all but one in vain. The caller increases turn with each round.
+// Levels are a few milliseconds old, and a shard that sells quickly has fewer units when the pull arrives. Donors
+// are therefore sorted by the units that they are expected to have by then, rounded to a power of two. Ties are
+// broken in an order that depends on home and round. Otherwise, at the end of a sale, all shards would pull from
+// the same donor, and all but one would get nothing. The caller increments round for each call.
 func planPulls(home allocator.ShardID, need allocator.Quantity, stocks []donorStock, round int) (pulls []plannedPull) {
 	if need <= 0 {
 		return nil
@@ -41,11 +40,19 @@ func planPulls(home allocator.ShardID, need allocator.Quantity, stocks []donorSt
 	donors := make([]rankedDonor, 0, len(stocks))
 	for _, stock := range stocks {
 		if stock.Shard != home && stock.Available > 0 {
-			donors = append(donors, rankedDonor{stock, bits.Len64(uint64(stock.expectedAvailable())), tieBreaker(home, round, stock.Shard)})
+			donors = append(donors, rankedDonor{
+				donorStock: stock,
+				magnitude:  bits.Len64(uint64(stock.expectedAvailable())),
+				tieBreaker: tieBreaker(home, round, stock.Shard),
+			})
 		}
 	}
-	slices.SortFunc(donors, func(a, stock rankedDonor) int {
-		return cmp.Or(cmp.Compare(stock.magnitude, a.magnitude), cmp.Compare(a.tieBreaker, stock.tieBreaker), cmp.Compare(a.Shard, stock.Shard))
+	slices.SortFunc(donors, func(a, b rankedDonor) int {
+		return cmp.Or(
+			cmp.Compare(b.magnitude, a.magnitude),
+			cmp.Compare(a.tieBreaker, b.tieBreaker),
+			cmp.Compare(a.Shard, b.Shard),
+		)
 	})
 	for _, candidate := range donors {
 		if need <= 0 {
@@ -58,15 +65,15 @@ func planPulls(home allocator.ShardID, need allocator.Quantity, stocks []donorSt
 	return pulls
 }
 
-// rankedDonor is a shard that could be asked.
+// rankedDonor is a donor with the keys by which planPulls sorts it.
 type rankedDonor struct {
 	donorStock
-	magnitude  int    // the order of magnitude of what is expected to be left
-	tieBreaker uint64 // decides among equals
+	magnitude  int    // the bit length of the expected available units
+	tieBreaker uint64 // orders donors of equal magnitude
 }
 
-// tieBreaker draws a number for a home, a round and a giver: always the same for the
-// same three, and as good as random otherwise (the finish of SplitMix64).
+// tieBreaker returns a deterministic pseudo-random number for a home, a round and a donor. It uses the finalizer of
+// SplitMix64.
 func tieBreaker(home allocator.ShardID, round int, donor allocator.ShardID) uint64 {
 	x := uint64(round)<<32 | uint64(home)<<16 | uint64(donor)
 	x += 0x9e3779b97f4a7c15
@@ -75,7 +82,7 @@ func tieBreaker(home allocator.ShardID, round int, donor allocator.ShardID) uint
 	return x ^ x>>31
 }
 
-// expectedAvailable is how much is left by the time the shard is asked.
+// expectedAvailable estimates how many units the donor still has when a pull reaches it.
 func (d donorStock) expectedAvailable() allocator.Quantity {
 	sold := min(max(d.Rate, 0)*pullLagSeconds, float64(d.Available))
 	return d.Available - allocator.Quantity(sold)

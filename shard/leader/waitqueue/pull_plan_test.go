@@ -9,8 +9,8 @@ import (
 	"stockade/allocator"
 )
 
-// drawDonors draws the offers of a cluster: some empty, some with much, with
-// even, uneven or unknown demand.
+// drawDonors draws the stock of each shard in a cluster. The levels range from empty to large, and the demand may
+// be zero.
 func drawDonors(t *rapid.T) []donorStock {
 	donors := make([]donorStock, rapid.IntRange(1, 64).Draw(t, "shards"))
 	top := rapid.SampledFrom([]int64{3, 100, 10_000, allocator.MaxOnHand / 64}).Draw(t, "top")
@@ -45,24 +45,24 @@ func TestPlannedPullsCoverTheNeed(t *testing.T) {
 		seen := map[allocator.ShardID]bool{home: true}
 		for _, a := range all {
 			if seen[a.Giver] {
-				t.Fatalf("shard %d is asked twice, or is the home itself: %+v", a.Giver, all)
+				t.Fatalf("shard %d is the home or appears twice in %+v, want distinct donors", a.Giver, all)
 			}
 			seen[a.Giver] = true
 			if a.Quantity < 1 || a.Quantity > donors[a.Giver].Available {
-				t.Fatalf("ask %+v of %+v", a, donors[a.Giver])
+				t.Fatalf("planned the pull %+v from %+v, want 1 unit up to the donor's level", a, donors[a.Giver])
 			}
 			asked += a.Quantity
 		}
 		if want := min(need, elsewhere); asked != want {
-			t.Fatalf("asked for %d, want %d", asked, want)
+			t.Fatalf("the pulls add up to %d units, want %d", asked, want)
 		}
 		if again := planPulls(home, need, rapid.Permutation(donors).Draw(t, "order"), round); !slices.Equal(all, again) {
-			t.Fatalf("the order of the offers matters: %+v and %+v", all, again)
+			t.Fatalf("two orders of the donors gave the plans %+v and %+v, want the same plan", all, again)
 		}
 	})
 }
 
-// Homes that are short at the same moment do not all ask the same of equal givers.
+// Shards that lack units at the same time must spread their pulls over equally good donors.
 func TestHomesPullFromDifferentDonors(t *testing.T) {
 	donors := make([]donorStock, 64)
 	for i := range donors {
@@ -73,14 +73,14 @@ func TestHomesPullFromDifferentDonors(t *testing.T) {
 		asked[planPulls(allocator.ShardID(home), 1, donors, 0)[0].Giver]++
 	}
 	if len(asked) < 32 {
-		t.Errorf("64 homes ask only %d givers", len(asked))
+		t.Errorf("64 homes pull from %d donors, want at least 32", len(asked))
 	}
 	donors[9].Available = 100
 	if a := planPulls(3, 1, donors, 0); a[0].Giver != 9 {
-		t.Errorf("the richest is shard 9, asked is %+v", a)
+		t.Errorf("the plan is %+v, want shard 9 first because it has the most units", a)
 	}
-	donors[9].Rate = 100 / pullLagSeconds // sold out by the time it is asked
+	donors[9].Rate = 100 / pullLagSeconds // The donor runs out before the pull arrives.
 	if a := planPulls(3, 1, donors, 0); a[0].Giver == 9 {
-		t.Errorf("asked is shard 9, which will have none")
+		t.Errorf("the plan starts with shard 9, want a shard that is expected to have units")
 	}
 }

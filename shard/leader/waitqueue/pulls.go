@@ -7,41 +7,44 @@ import (
 	"stockade/allocator"
 )
 
-// pullState is what a line has asked other shards for, and what it still has to ask for.
+// pullState tracks the units that a queue has requested from other shards, and those that it still has to request.
 type pullState struct {
-	donors        []donorStock // what the others have by the picture, less what they were asked for
-	requested     map[allocator.ShardID]allocator.Quantity
-	round         int       // of asking
-	openRequested bool      // since the picture the anchor was asked to open the bucket
-	unmetClaims   []Claim   // what is still to be asked for, as of the last step
-	lastGrantAt   time.Time // when a giver last said that it sent some
+	donors    []donorStock                             // the other shards' stock in the view, minus the units requested from them
+	requested map[allocator.ShardID]allocator.Quantity // the quantity of the unfinished pull from each donor
+	round     int                                      // the number of calls of planPulls
+	// The anchor was asked to open the bucket after the current view arrived.
+	openRequested bool
+	unmetClaims   []Claim   // the units that no pull covers yet, as of the last step
+	lastGrantAt   time.Time // when a donor last granted units
 	anchor        anchorPull
 	incoming      incomingTransfer
-	// grants is what givers said lately that they sent. What they said after the picture was taken is
-	// on its way and not in the picture yet.
+	// grants holds the recent grants of each donor. Units that were granted after the view was read are in transit,
+	// although the view does not show them.
 	grants map[allocator.ShardID][]grant
 }
 
-// anchorDeliveryWait is how long units that the anchor has sent are waited for. They are on their way to this shard
-// alone, and under overload a look at all shards would only add to it.
+// anchorDeliveryWait is how long a queue waits for units that the anchor has granted before it reads all shards.
+// Those units can only arrive in this shard, and a read would add load to an overloaded cluster.
 const anchorDeliveryWait = 500 * time.Millisecond
 
-// anchorPull is what a line gets of its SKU's anchor, which is asked before anybody is looked at: units that are
-// not in demand lie there.
+// anchorPull tracks the pulls from a SKU's anchor that a queue makes before it has a view of all shards. The anchor
+// is tried first because undistributed stock is there.
 type anchorPull struct {
-	exhausted      bool               // it has sent less than was asked for, or nothing in time: from now on the picture counts
-	receivedBefore allocator.Quantity // of it, when it was asked last
-	granted        allocator.Quantity // since
+	// The anchor granted too few units, or they did not arrive in time. The queue now needs a view.
+	exhausted      bool
+	receivedBefore allocator.Quantity // the total units received from the anchor when the last pull started
+	granted        allocator.Quantity // the units granted since then
 }
 
-// incomingTransfer is a transfer that is on its way into the log here. What it brings can be taken in the same entry.
+// incomingTransfer is a TransferIn that has been proposed in this shard. Requests can reserve its units in the same
+// log entry.
 type incomingTransfer struct {
 	from           allocator.ShardID
 	units          allocator.Quantity
-	receivedBefore allocator.Quantity // from there before
+	receivedBefore allocator.Quantity // the total units received from that shard before this transfer
 }
 
-// unappliedUnits is how many units of it are not applied yet.
+// unappliedUnits returns how many units of the transfer have not reached the local bucket yet.
 func (t *incomingTransfer) unappliedUnits(local *allocator.BucketReport) allocator.Quantity {
 	if t.units == 0 {
 		return 0
@@ -49,36 +52,41 @@ func (t *incomingTransfer) unappliedUnits(local *allocator.BucketReport) allocat
 	return max(0, t.units-(local.With(t.from).Received-t.receivedBefore))
 }
 
-// grant is an answered pull.
+// grant records the units that a donor sent for one pull.
 type grant struct {
 	at    time.Time
 	units allocator.Quantity
 }
 
 func newPullState() pullState {
-	return pullState{requested: make(map[allocator.ShardID]allocator.Quantity), grants: make(map[allocator.ShardID][]grant)}
+	return pullState{
+		requested: make(map[allocator.ShardID]allocator.Quantity),
+		grants:    make(map[allocator.ShardID][]grant),
+	}
 }
 
-// updateDonors notes what the others have by a new picture.
+// updateDonors rebuilds the list of donors from a new view, and drops the grants that every later view includes.
 func (p *pullState) updateDonors(home allocator.ShardID, view *stockView) {
 	p.openRequested = false
-	oldest := view.asOf.Add(-MaxPictureAge) // the next picture may be of an earlier time
+	oldest := view.asOf.Add(-MaxPictureAge) // The next view may be slightly older than this one.
 	for donor, grants := range p.grants {
 		p.grants[donor] = slices.DeleteFunc(grants, func(g grant) bool { return g.at.Before(oldest) })
 	}
 	p.donors = p.donors[:0]
 	for i := range view.cut {
 		if r := &view.cut[i]; r.Shard != home {
-			p.donors = append(p.donors, donorStock{Shard: r.Shard, Available: max(0, r.Available-p.requested[r.Shard]), Rate: r.Rate})
+			available := max(0, r.Available-p.requested[r.Shard])
+			p.donors = append(p.donors, donorStock{Shard: r.Shard, Available: available, Rate: r.Rate})
 		}
 	}
 }
 
-// anchorSkipDuration is for how long an anchor that did not answer is not asked first: a sale goes on while it has no
-// leader.
+// anchorSkipDuration is how long an anchor that did not respond is not tried first, so that the other shards' units
+// keep selling while it has no leader.
 const anchorSkipDuration = 250 * time.Millisecond
 
-// outageDuration is for how long after that it counts as gone. Meanwhile it is asked again, if anybody needs it.
+// outageDuration is how long after anchorSkipDuration a shard still counts as unresponsive. During this time, pulls
+// are sent to it again.
 const outageDuration = time.Second
 
 // isUnresponsive reports whether a shard has recently stopped responding to pulls.
@@ -86,8 +94,9 @@ func (s *Desk) isUnresponsive(shard allocator.ShardID, now time.Time) bool {
 	return now.Before(s.skipUntil[shard].Add(outageDuration))
 }
 
-// Unanswered reports that a shard did not respond to a Pull. The call of Granted for that pull must come next.
-// If the shard still responds to other pulls, it is only overloaded, and turning to other shards would add load.
+// OnPullFailed reports that a donor did not respond to an ActionPull. The call of OnPullFinished for that pull must
+// come next. If the donor still responds to other pulls, it is only overloaded, and turning to other shards would
+// add load.
 func (s *Desk) Unanswered(now time.Time, donor allocator.ShardID) {
 	w := s.windowFor(donor)
 	w.nextFailed = true
@@ -97,7 +106,7 @@ func (s *Desk) Unanswered(now time.Time, donor allocator.ShardID) {
 	}
 }
 
-// Granted answers a Pull: the giver sent that many units.
+// OnPullFinished reports how many units a donor granted for an ActionPull. units is 0 for a failed pull.
 func (s *Desk) Granted(now time.Time, sku allocator.SKU, donor allocator.ShardID, units allocator.Quantity) {
 	s.windowFor(donor).finish(now, sku, units)
 	q := s.queues[sku]
@@ -120,7 +129,7 @@ func (s *Desk) Granted(now time.Time, sku allocator.SKU, donor allocator.ShardID
 	s.markDirty(q)
 }
 
-// Arriving says that a transfer of units is being proposed here.
+// OnIncomingTransfer reports that a TransferIn with units of a SKU is being proposed in this shard.
 func (s *Desk) Arriving(sku allocator.SKU, from allocator.ShardID, units allocator.Quantity) {
 	q := s.queues[sku]
 	if q == nil || units == 0 {
@@ -134,8 +143,10 @@ func (s *Desk) Arriving(sku allocator.SKU, from allocator.ShardID, units allocat
 	s.markDirty(q)
 }
 
-// unitsInTransit is how many units are on their way here.
-func (p *pullState) unitsInTransit(home allocator.ShardID, local *allocator.BucketReport, view *stockView, anchor allocator.ShardID) (sum allocator.Quantity) {
+// unitsInTransit returns how many units other shards have sent that this shard has not received yet.
+func (p *pullState) unitsInTransit(
+	home allocator.ShardID, local *allocator.BucketReport, view *stockView, anchor allocator.ShardID,
+) (sum allocator.Quantity) {
 	if view.cut == nil {
 		return max(0, p.anchor.granted-(local.With(anchor).Received-p.anchor.receivedBefore))
 	}
@@ -155,46 +166,54 @@ func (p *pullState) unitsInTransit(home allocator.ShardID, local *allocator.Buck
 	return sum
 }
 
-// pullFromAnchor asks the SKU's anchor for what the line lacks, and reports whether it is worth waiting for that.
+// pullFromAnchor pulls the units that the queue lacks from the SKU's anchor, as long as the queue has no view of
+// all shards. expected is the number of units that are requested or in transit. It returns false if the queue must
+// turn to the other shards instead.
 func (q *queue) pullFromAnchor(local *allocator.BucketReport, expected allocator.Quantity, now time.Time) bool {
-	pulls, anchor := &q.pulls, allocator.Anchor(q.sku, q.scheduler.anchorShards)
-	if pulls.anchor.exhausted || anchor == q.scheduler.home || q.view.cut != nil || now.Before(q.scheduler.skipUntil[anchor]) {
+	pulls := &q.pulls
+	anchor := allocator.Anchor(q.sku, q.scheduler.anchorShards)
+	skipAnchor := pulls.anchor.exhausted || now.Before(q.scheduler.skipUntil[anchor])
+	if skipAnchor || anchor == q.scheduler.home || q.view.cut != nil {
 		return false
 	}
-	if len(pulls.requested) > 0 { // Granted follows
+	if len(pulls.requested) > 0 { // OnPullFinished will mark the queue as dirty.
 		return true
 	}
 	if expected > 0 {
-		pulls.anchor.exhausted = now.Sub(pulls.lastGrantAt) >= anchorDeliveryWait // Granted has set an alarm
+		// OnPullFinished has set a timer for this check.
+		pulls.anchor.exhausted = now.Sub(pulls.lastGrantAt) >= anchorDeliveryWait
 		return !pulls.anchor.exhausted
 	}
 	if len(pulls.unmetClaims) == 0 {
 		return local.Known && len(q.view.missingShards) == 0 // After a failed read, only another read can find units.
 	}
 	pulls.anchor = anchorPull{receivedBefore: local.With(anchor).Received}
-	q.startPull(plannedPull{Giver: anchor, Quantity: totalUnits(pulls.unmetClaims)}, slices.Clone(pulls.unmetClaims), !local.Known, now)
+	planned := plannedPull{Giver: anchor, Quantity: totalUnits(pulls.unmetClaims)}
+	q.startPull(planned, slices.Clone(pulls.unmetClaims), !local.Known, now)
 	return true
 }
 
-// pullFromDonors asks the shards that have what the line lacks. It reports whether there is any.
+// pullFromDonors pulls the units that the queue lacks from the shards that have them according to the view. It
+// reports whether it started any pull.
 func (q *queue) pullFromDonors(now time.Time) bool {
 	pulls := &q.pulls
-	idle := slices.DeleteFunc(slices.Clone(pulls.donors), func(b donorStock) bool {
-		_, inProgress := pulls.requested[b.Shard]
+	idle := slices.DeleteFunc(slices.Clone(pulls.donors), func(donor donorStock) bool {
+		_, inProgress := pulls.requested[donor.Shard]
 		return inProgress
 	})
 	planned := planPulls(q.scheduler.home, totalUnits(pulls.unmetClaims), idle, pulls.round)
 	pulls.round++
 	var claims []Claim
-	for _, a := range planned {
-		claims, pulls.unmetClaims = splitClaims(pulls.unmetClaims, a.Quantity)
-		q.startPull(a, claims, false, now)
+	for _, pull := range planned {
+		claims, pulls.unmetClaims = splitClaims(pulls.unmetClaims, pull.Quantity)
+		q.startPull(pull, claims, false, now)
 	}
 	return len(planned) > 0
 }
 
-// requestBucket asks the anchor for a bucket without units, when no shard has units that would open one. It asks
-// once by each picture, because the bucket comes as a message a little later.
+// requestBucket asks the anchor to open an empty bucket in this shard, for the case that no shard has units whose
+// transfer would open one. It asks only once per view, because the bucket arrives a little later in a message. It
+// reports whether it started a pull.
 func (q *queue) requestBucket(now time.Time) bool {
 	anchor := allocator.Anchor(q.sku, q.scheduler.anchorShards)
 	if len(q.pulls.requested) > 0 || q.pulls.openRequested || !q.view.hasBucket(anchor) {
@@ -205,12 +224,13 @@ func (q *queue) requestBucket(now time.Time) bool {
 	return true
 }
 
-// startPull makes one pull, which may open the bucket here. A giver has one pull at a time.
+// startPull sends one pull, or queues it in the donor's window. With open, the pull opens a bucket in this shard
+// even if it brings no units. A queue has at most one pull per donor at a time.
 func (q *queue) startPull(planned plannedPull, claims []Claim, open bool, now time.Time) {
 	q.pulls.requested[planned.Giver] = planned.Quantity
 	for i := range q.pulls.donors {
-		if o := &q.pulls.donors[i]; o.Shard == planned.Giver {
-			o.Available = max(0, o.Available-planned.Quantity)
+		if donor := &q.pulls.donors[i]; donor.Shard == planned.Giver {
+			donor.Available = max(0, donor.Available-planned.Quantity)
 		}
 	}
 	pull := Action{Kind: Pull, SKU: q.sku, Giver: planned.Giver, Quantity: planned.Quantity, Open: open, Claims: claims}

@@ -7,9 +7,9 @@ import (
 	"stockade/allocator"
 )
 
-// TestPullCarriesAgeOfEntryThatLacksUnits: a cart whose unit is here lends its age to nobody
-// behind it. Else a younger entry would take units from older ones of other
-// shards, which take them back.
+// TestPullCarriesAgeOfEntryThatLacksUnits checks that a pull does not use the age of an older cart that already has
+// its unit. Otherwise a younger entry would take units from older entries in other shards, which would take them
+// back.
 func TestPullCarriesAgeOfEntryThatLacksUnits(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 1)
@@ -24,8 +24,8 @@ func TestPullCarriesAgeOfEntryThatLacksUnits(t *testing.T) {
 	c.expectActions(want...)
 }
 
-// TestPullSkipsEntriesCoveredByEarlierPulls: units that were asked for have an owner, so
-// the next ask has the age of whoever comes after him.
+// TestPullSkipsEntriesCoveredByEarlierPulls checks that requested units are assigned to an entry, so that the next
+// pull carries the age of the following entry.
 func TestPullSkipsEntriesCoveredByEarlierPulls(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
@@ -34,9 +34,9 @@ func TestPullSkipsEntriesCoveredByEarlierPulls(t *testing.T) {
 	c.deliverView("a", 0, 5, 5)
 	c.expectActions(pullAction("a", 1, 1))
 	c.setAvailable("a", 0)
-	c.expectActions() // the other is not asked too
+	c.expectActions() // The other shard gets no pull for the same unit.
 	c.enqueue(Arrival{Needs: []Need{{"a", 1}}, Parked: 200})
-	c.expectActions() // one round at a time
+	c.expectActions() // Only one round of pulls runs at a time.
 	c.scheduler.Granted(c.now, "a", 1, 1)
 	c.receive("a", 1, 1)
 	c.deliverView("a", 1, 4, 5)
@@ -45,7 +45,7 @@ func TestPullSkipsEntriesCoveredByEarlierPulls(t *testing.T) {
 	c.expectActions(proposeAction(1), want)
 }
 
-// TestDonorStockIsRequestedOnce asks a giver for no more than the picture said it has.
+// TestDonorStockIsRequestedOnce checks that a donor is not asked for more units than the view shows.
 func TestDonorStockIsRequestedOnce(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
@@ -53,12 +53,12 @@ func TestDonorStockIsRequestedOnce(t *testing.T) {
 	c.expectActions(readAction("a"))
 	c.deliverView("a", 0, 1, 0)
 	c.expectActions(pullAction("a", 1, 1))
-	c.scheduler.Granted(c.now, "a", 1, 0) // it keeps the unit for somebody older
+	c.scheduler.Granted(c.now, "a", 1, 0) // The donor keeps the unit for an older request.
 	c.expectActions()
 }
 
-// TestBucketIsOpenedOnce asks the anchor once to open a bucket: each ask puts a
-// message into its outbox, and the first is on its way.
+// TestBucketIsOpenedOnce checks that the anchor is asked to open a bucket only once per view. Each such pull adds a
+// message to its outbox, and the first message is already in transit.
 func TestBucketIsOpenedOnce(t *testing.T) {
 	c := newSchedulerTest(t)
 	sku := skuAnchoredAt(2)
@@ -83,13 +83,13 @@ func TestBucketIsOpenedOnce(t *testing.T) {
 			}
 		}
 	}
-	if opens < 2 || opens > 60 { // again after a while: the answer may have been lost
-		t.Errorf("it asked %d times in a second", opens)
+	if opens < 2 || opens > 60 { // Some retries are needed, because a response may have been lost.
+		t.Errorf("got %d pulls to open the bucket in a second, want 2 to 60", opens)
 	}
 }
 
-// TestDonorHasOnePullAtATime also when the line has come to its end meanwhile, and
-// another has begun.
+// TestDonorHasOnePullAtATime checks that an unfinished pull still counts after its queue has emptied and a new
+// entry has arrived.
 func TestDonorHasOnePullAtATime(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
@@ -97,24 +97,24 @@ func TestDonorHasOnePullAtATime(t *testing.T) {
 	c.expectActions(readAction("a"))
 	c.deliverView("a", 0, 5, 0)
 	c.expectActions(pullAction("a", 1, 1))
-	c.setAvailable("a", 1) // somebody canceled
+	c.setAvailable("a", 1) // A reservation was canceled.
 	c.expectActions(proposeAction(first))
 	c.setAvailable("a", 0)
 	c.scheduler.Done(first)
 	c.expectActions()
 	if c.scheduler.Lined("a") {
-		t.Error("newcomers must stand in an empty line")
+		t.Error("the SKU has a queue after its last entry left, want none")
 	}
 	c.enqueueNeeds(Need{"a", 2})
 	c.deliverView("a", 0, 5, 0)
-	c.expectActions() // the giver is asked already
+	c.expectActions() // The donor already has a pull.
 	c.scheduler.Granted(c.now, "a", 1, 3)
 	c.deliverView("a", 0, 5, 0)
-	c.expectActions() // what the first had asked for is enough for the second
+	c.expectActions() // The grant for the first entry covers the second.
 }
 
-// TestOlderViewKeepsGrants: levels may be a little older than the last look.
-// What was granted in between is on its way in both.
+// TestOlderViewKeepsGrants delivers a view from cached levels that is slightly older than the previous view. Units
+// that were granted in between must still count as in transit.
 func TestOlderViewKeepsGrants(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
@@ -140,8 +140,8 @@ func TestOlderViewKeepsGrants(t *testing.T) {
 	c.expectActions()
 }
 
-// TestUnresponsiveShardDoesNotBlockQueue: whoever needs what only a silent shard may have
-// keeps nothing from those whom the others can serve.
+// TestUnresponsiveShardDoesNotBlockQueue checks that an entry that needs the units of an unresponsive shard does
+// not withhold units from entries that the other shards can serve.
 func TestUnresponsiveShardDoesNotBlockQueue(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 1)
@@ -150,28 +150,27 @@ func TestUnresponsiveShardDoesNotBlockQueue(t *testing.T) {
 	c.expectActions(readAction("a"))
 	c.deliverView("a", 1, 1, -1)
 	if claim := c.unitsKeptFrom("a", 1<<50); claim != 6 {
-		t.Errorf("%d claimed", claim)
+		t.Errorf("before the step, %d units are claimed, want 6", claim)
 	}
 	c.expectActions(proposeAction(small))
 	if claim := c.unitsKeptFrom("a", 1<<50); claim != 1 {
-		t.Errorf("%d claimed", claim)
+		t.Errorf("after the step, %d units are claimed, want 1", claim)
 	}
 	c.setAvailable("a", 0)
 	c.scheduler.Done(small)
-	c.deliverView("a", 0, 4, -1) // but four elsewhere and one here would do
+	c.deliverView("a", 0, 4, -1) // Four remote units and one local unit are enough.
 	c.setAvailable("a", 1)
 	c.expectActions(pullAction("a", 1, 4))
 	if claim := c.unitsKeptFrom("a", 1<<50); claim != 5 {
-		t.Errorf("%d claimed", claim)
+		t.Errorf("once the large entry is satisfiable, %d units are claimed, want 5", claim)
 	}
 	c.now = simStart.Add(time.Second)
 	c.expectActions(Action{Kind: Late, ID: large, Missing: []allocator.ShardID{2}})
 }
 
-// TestDoubleCountedGrantTriggersPromptRead: levels know more than the moment says that they
-// are as of, so a unit that was granted after it may be in them, and counts as on
-// its way twice. Who waits for the second one is looked for again at once, and not
-// when nobody has had news for a while.
+// TestDoubleCountedGrantTriggersPromptRead delivers levels that are newer than their asOf time. They include a unit
+// that was granted after that time, so the unit counts as in transit twice. The entry that waits for the second
+// unit must get another read soon, not after idleReadPause.
 func TestDoubleCountedGrantTriggersPromptRead(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
@@ -189,11 +188,11 @@ func TestDoubleCountedGrantTriggersPromptRead(t *testing.T) {
 		cut[i] = allocator.BucketReport{Shard: allocator.ShardID(i), Shards: 3, Known: true}
 	}
 	cut[1].Flows = []allocator.Flow{{Peer: 0, Sent: 1}} // the unit that was granted
-	cut[2].Available = 1                                // one that came back
+	cut[2].Available = 1                                // a unit that was released
 	c.scheduler.Changed("a")
 	c.scheduler.Picture("a", c.now.Add(-5*time.Millisecond), cut, nil, true)
 	_, next := c.scheduler.Step(c.now)
 	if wait := next.Sub(c.now); next.IsZero() || wait > maxReadPause {
-		t.Errorf("the next look is due after %v", wait)
+		t.Errorf("the next read is due after %v, want at most %v", wait, maxReadPause)
 	}
 }

@@ -25,7 +25,7 @@ const (
 	// responsivePeriod is how long after its last response a shard counts as slow rather than down if a pull fails.
 	responsivePeriod = 500 * time.Millisecond
 
-	// maxPullWait is the longest expected wait for a place in a window with which a request is admitted.
+	// maxPullWait is the longest expected wait for a slot in a window with which a request is admitted.
 	maxPullWait = 200 * time.Millisecond
 	// shedPullWait is the expected wait beyond which admitted requests are rejected after all. That happens to a burst
 	// that arrives before the throughput is known, or when the throughput drops.
@@ -48,7 +48,7 @@ type pullWindow struct {
 	saturated     bool // A larger window would only add delay, so size/latency is the highest throughput.
 }
 
-// queuedPull is a pull that waits for a place in its window.
+// queuedPull is a pull that waits for a slot in its window.
 type queuedPull struct {
 	queue  *queue
 	action Action
@@ -124,7 +124,7 @@ func (s *Desk) windowFor(donor allocator.ShardID) *pullWindow {
 	return s.windows[donor]
 }
 
-// sendPull emits a Pull action, or queues the pull if its window is full.
+// sendPull emits an ActionPull, or queues the pull if its window is full.
 func (s *Desk) sendPull(q *queue, pull Action, now time.Time) {
 	w := s.windowFor(pull.Giver)
 	if len(w.inFlight) == 0 && len(w.backlog) == 0 {
@@ -158,8 +158,8 @@ func (s *Desk) advanceBacklogs(now time.Time) {
 }
 
 // shedExcess rejects the requests whose pulls would wait longer than shedPullWait. It spares essential requests and
-// requests that wait for stock to return. It also spares requests whose turn has come, so that a cart of any size can
-// be served.
+// requests in a long wait. It also spares requests that have a pull near the front of the backlog, so that a cart
+// of any size can be served.
 func (s *Desk) shedExcess(w *pullWindow, now time.Time) {
 	keep := max(w.capacity(shedPullWait, now), 1)
 	if len(w.backlog) <= keep {
@@ -176,7 +176,8 @@ func (s *Desk) shedExcess(w *pullWindow, now time.Time) {
 	}
 	for _, pull := range w.backlog[keep:] {
 		for _, e := range pull.queue.entries {
-			if e.id > newestSpared && e.isWaiting() && !e.Essential && !e.isLongWaiting(now) && !e.positionIn(pull.queue).coveredLocally {
+			spared := e.id <= newestSpared || e.Essential || e.isLongWaiting(now)
+			if !spared && e.isWaiting() && !e.positionIn(pull.queue).coveredLocally {
 				s.emit(Action{Kind: Shed, ID: e.id, Request: e.Request})
 				s.removeEntry(e)
 			}
@@ -215,7 +216,8 @@ func (s *Desk) isCongested(a *Arrival) bool {
 	limit := min(maxPullWait, a.Deadline.Sub(a.At)/2)
 	for _, need := range a.Needs {
 		anchor := allocator.Anchor(need.SKU, s.anchorShards)
-		if s.isUnresponsive(anchor, a.At) { // Other shards may have the units. Stranded limits these requests.
+		// Other shards may have the units. BlockedByDownAnchor limits these requests.
+		if s.isUnresponsive(anchor, a.At) {
 			continue
 		}
 		w := s.windowFor(anchor)

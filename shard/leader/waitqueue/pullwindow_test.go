@@ -8,7 +8,7 @@ import (
 	"stockade/allocator"
 )
 
-// loadTest runs a desk against shard 1, which handles one pull after another and has every SKU in stock.
+// loadTest runs a scheduler against shard 1, which handles one pull after another and has every SKU in stock.
 type loadTest struct {
 	*schedulerTest
 	latency     time.Duration // of a pull to an idle shard
@@ -27,7 +27,7 @@ type pendingPull struct {
 	sent, due time.Time
 }
 
-// request parks a cart of SKUs that shard 1 anchors and that no other cart needs.
+// request queues a cart of SKUs that shard 1 anchors and that no other cart needs.
 func (l *loadTest) request(lines int) {
 	var needs []Need
 	for len(needs) < lines {

@@ -8,27 +8,27 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// queue is the line of one SKU.
+// queue is the wait queue of one SKU.
 type queue struct {
 	scheduler *Desk
 	sku       allocator.SKU
-	seq       uint64   // in order of making
-	entries   []*entry // by arrival; some may be gone
+	seq       uint64   // increases in order of creation
+	entries   []*entry // in order of arrival; may include removed entries
 	dirty     bool
-	levelMark ledger.LevelMark // of this shard's bucket
-	hasMark   bool             // mark is known
+	levelMark ledger.LevelMark // the last seen mark of this shard's bucket
+	hasMark   bool             // levelMark has been set.
 
-	view  stockView    // what all shards have
-	reads readSchedule // for the next picture
-	pulls pullState    // from other shards
+	view  stockView
+	reads readSchedule
+	pulls pullState
 }
 
 func newQueue(s *Desk, sku allocator.SKU, seq uint64) *queue {
 	return &queue{scheduler: s, sku: sku, seq: seq, pulls: newPullState()}
 }
 
-// add puts an entry where it belongs by arrival: last, but for one whose needs
-// have changed.
+// add inserts an entry in order of arrival. That is at the end, unless the entry comes from other queues because
+// its needs have changed.
 func (q *queue) add(e *entry) {
 	at := len(q.entries)
 	for at > 0 && q.entries[at-1].id > e.id {
@@ -38,22 +38,24 @@ func (q *queue) add(e *entry) {
 	q.reads.fruitlessCount = min(q.reads.fruitlessCount, maxBackoffAfterJoin)
 }
 
-// recheckPolicy has everybody in line proposed once more, because the SKU has a new policy: only the log
-// knows what that says to them.
+// recheckPolicy makes all entries go through the log once more after the SKU's policy has changed, because only the
+// log checks policies.
 func (q *queue) recheckPolicy() {
 	for _, e := range q.entries {
 		e.Blind = true
 	}
 }
 
-// serve goes through the line: it refuses, proposes, and fetches what is lacking.
+// serve rejects the entries that are out of stock, proposes the entries whose units are in this shard, and gets
+// units for the rest. It deletes the queue once it is empty and idle.
 func (q *queue) serve(now time.Time) {
 	local := q.scheduler.local.Level(q.sku)
 	q.rejectUnsatisfiable(&local, now)
 	q.entries = slices.DeleteFunc(q.entries, func(e *entry) bool { return e.removed })
 	if len(q.entries) == 0 {
 		q.reads.fruitlessCount = 0
-		if !q.reads.inProgress && len(q.pulls.requested) == 0 { // else the next line must know of it
+		// Keep an empty queue while a read or pull is unfinished, so that later entries do not repeat it.
+		if !q.reads.inProgress && len(q.pulls.requested) == 0 {
 			delete(q.scheduler.queues, q.sku)
 		}
 		return
@@ -63,8 +65,8 @@ func (q *queue) serve(now time.Time) {
 	q.view.justArrived = false
 }
 
-// rejectUnsatisfiable refuses entries that need more units than there are in all shards together, even if nobody else
-// were in line, unless they wait for units to come back.
+// rejectUnsatisfiable rejects the entries that need more units than all shards have together, regardless of the
+// other entries. It spares entries in a long wait. If the SKU does not exist, it rejects those too.
 func (q *queue) rejectUnsatisfiable(local *allocator.BucketReport, now time.Time) {
 	view := &q.view
 	if !view.canReject {
@@ -72,13 +74,19 @@ func (q *queue) rejectUnsatisfiable(local *allocator.BucketReport, now time.Time
 	}
 	notFound := !local.Known && view.provesSKUAbsent(q.sku, q.scheduler.anchorShards)
 	if !notFound && !local.Known {
-		return // first there must be a bucket, whose policy may say something else
+		// The bucket must arrive first, because its policy may reject the entries for another reason.
+		return
 	}
 	units := view.totalUnits()
 	for _, e := range q.entries {
 		need := e.positionIn(q).need
-		if e.removed || e.proposed || !view.canRejectEntry(e, now) || !notFound && (e.Blind || need <= max(units, local.Available) || e.isLongWaiting(now)) {
-			continue // a blind one is proposed first
+		if e.removed || e.proposed || !view.canRejectEntry(e, now) {
+			continue
+		}
+		// An entry whose policies are unchecked is proposed before it can be rejected as out of stock.
+		mayStay := e.Blind || need <= max(units, local.Available) || e.isLongWaiting(now)
+		if mayStay && !notFound {
+			continue
 		}
 		a := Action{Kind: Refuse, ID: e.id, Request: e.Request, SKU: q.sku, Quantity: need, Unknown: notFound}
 		if !notFound {
@@ -89,22 +97,25 @@ func (q *queue) rejectUnsatisfiable(local *allocator.BucketReport, now time.Time
 	}
 }
 
-// assignUnits allots the known units to the entries from the front: first those that are here (free), then
-// those of all shards (left). It proposes each entry that has all its units here, and notes what the
-// others lack beyond the units that are due from earlier pulls.
+// assignUnits assigns the known units to the entries in order of arrival, first the units in this shard and then
+// those in other shards. It proposes each entry whose units are all in this shard. For the other entries, it
+// records in unmetClaims the units that no earlier pull covers. It returns the units that are requested or in
+// transit.
 func (q *queue) assignUnits(local *allocator.BucketReport) (expected allocator.Quantity) {
 	home := q.scheduler.home
 	expected = q.pulls.unitsInTransit(home, local, &q.view, allocator.Anchor(q.sku, q.scheduler.anchorShards))
-	localUnits, clusterUnits := local.Available+q.pulls.incoming.unappliedUnits(local), q.reachableUnits(local, expected)
+	localUnits := local.Available + q.pulls.incoming.unappliedUnits(local)
+	clusterUnits := q.reachableUnits(local, expected)
 	for _, requested := range q.pulls.requested {
 		expected += requested
 	}
-	covered := expected // by earlier pulls
+	covered := expected // units from earlier pulls that no entry has been assigned yet
 	q.pulls.unmetClaims = q.pulls.unmetClaims[:0]
 	for _, e := range q.entries {
 		p := e.positionIn(q)
 		if e.proposed {
-			localUnits, clusterUnits = localUnits-p.need, clusterUnits-p.need
+			localUnits -= p.need
+			clusterUnits -= p.need
 			continue
 		}
 		if e.Blind && q.scheduler.firstSKUWithoutBucket(e) == "" {
@@ -116,13 +127,15 @@ func (q *queue) assignUnits(local *allocator.BucketReport) (expected allocator.Q
 		e.setCoveredLocally(p, e.isSatisfiable() && localUnits >= p.need)
 		switch {
 		case p.coveredLocally:
-			localUnits, clusterUnits = localUnits-p.need, clusterUnits-p.need
+			localUnits -= p.need
+			clusterUnits -= p.need
 			if e.isCoveredLocally() {
 				q.scheduler.propose(e)
 			}
 		case e.isSatisfiable():
 			lacking := p.need - max(localUnits, 0)
-			localUnits, clusterUnits = 0, clusterUnits-p.need
+			localUnits = 0
+			clusterUnits -= p.need
 			q.pulls.unmetClaims = addClaim(q.pulls.unmetClaims, Claim{e.Parked, lacking - covered})
 			covered = max(0, covered-lacking)
 		}
@@ -130,8 +143,8 @@ func (q *queue) assignUnits(local *allocator.BucketReport) (expected allocator.Q
 	return expected
 }
 
-// reachableUnits is how many units are known of in all shards. While some shard can't be asked, its units don't
-// count.
+// reachableUnits returns the units that the queue can hope to get from all shards. The units of shards that did not
+// respond to the last read do not count.
 func (q *queue) reachableUnits(local *allocator.BucketReport, inTransit allocator.Quantity) allocator.Quantity {
 	if len(q.view.missingShards) == 0 {
 		return q.view.totalUnits()
@@ -145,8 +158,9 @@ func (q *queue) reachableUnits(local *allocator.BucketReport, inTransit allocato
 	return sum
 }
 
-// setShortInCluster notes whether an entry is short of units in all shards. Its other lines are served again when
-// that changes: a cart must not keep units that it can't use.
+// setShortInCluster records whether all shards together have too few units for one position of an entry. If that
+// changes whether the entry is satisfiable, its other queues are served again, because a cart must not withhold
+// units that it cannot use.
 func (q *queue) setShortInCluster(e *entry, p *position, short bool) {
 	if p.shortInCluster == short {
 		return
@@ -168,21 +182,22 @@ func (q *queue) setShortInCluster(e *entry, p *position, short bool) {
 	}
 }
 
-// pullOrRead pulls what the line lacks, and has a new picture taken when nobody can be asked by this one.
+// pullOrRead pulls the units that the queue lacks. If the current view offers no donor, it schedules a new read
+// instead. expected is the number of units that are requested or in transit.
 func (q *queue) pullOrRead(local *allocator.BucketReport, expected allocator.Quantity, now time.Time) {
 	if q.pullFromAnchor(local, expected, now) {
 		return
 	}
 	lacking := len(q.pulls.unmetClaims) > 0
-	// One round of pulls at a time: givers send more than is asked for, which may be enough for those
-	// who came meanwhile.
+	// Only one round of pulls runs at a time. Donors grant more than was requested, which may be enough for the
+	// entries that have arrived since.
 	betweenRounds := expected == 0 || len(q.pulls.requested) == 0 && now.Sub(q.pulls.lastGrantAt) > maxReadPause
 	if q.view.isUsableForPulls(now) && betweenRounds {
 		if lacking && q.pullFromDonors(now) || !local.Known && q.requestBucket(now) {
 			return
 		}
 	}
-	// Units that are due may have arrived already and been counted twice, in the picture and as granted.
-	// Who waits for them must not wait for the next idle look.
+	// Expected units may have been counted twice, once in the view and once as a grant. An entry that waits for
+	// them must not have to wait for idleReadPause.
 	q.scheduleRead(lacking || !local.Known || expected > 0, now)
 }

@@ -7,21 +7,22 @@ import (
 )
 
 const (
-	// scarceDuration is for how long after a refusal the state is looked at before other requests for the
-	// SKU are proposed.
+	// scarceDuration is how long a SKU counts as scarce after an out-of-stock rejection. During this time, the
+	// leader predicts the outcome of requests for the SKU before proposing them.
 	scarceDuration = time.Second
-	// maxScarceSKUs bounds the SKUs that are remembered. Others are refused by the log.
+	// maxScarceSKUs limits the size of the set. A full set is cleared, so requests for its SKUs may cost a log
+	// entry again.
 	maxScarceSKUs = 4096
 )
 
-// Scarcity remembers SKUs that were refused to somebody lately. The zero value is
-// ready. It is not safe for concurrent use.
+// ScarceSKUs is the set of SKUs for which a request was recently rejected as out of stock. The zero value is ready
+// to use. It is not safe for concurrent use.
 type Scarcity struct {
 	until      map[allocator.SKU]time.Time
 	lastExpiry time.Time
 }
 
-// Add remembers a SKU for a while.
+// Add marks a SKU as scarce for scarceDuration.
 func (s *Scarcity) Add(sku allocator.SKU, now time.Time) {
 	if s.until == nil || len(s.until) >= maxScarceSKUs {
 		s.until = make(map[allocator.SKU]time.Time)
@@ -30,12 +31,12 @@ func (s *Scarcity) Add(sku allocator.SKU, now time.Time) {
 	s.until[sku] = s.lastExpiry
 }
 
-// Has reports whether a SKU is remembered.
+// Has reports whether a SKU is currently marked as scarce.
 func (s *Scarcity) Has(sku allocator.SKU, now time.Time) bool {
 	return len(s.until) > 0 && now.Before(s.until[sku])
 }
 
-// Empty reports whether nothing is remembered any more.
+// Empty reports whether all marks have expired. If so, it clears the set.
 func (s *Scarcity) Empty(now time.Time) bool {
 	if now.After(s.lastExpiry) {
 		clear(s.until)

@@ -12,51 +12,52 @@ import (
 )
 
 const (
-	// MaxEntries bounds the requests parked at one shard. Each takes a few hundred bytes, and more
-	// could not be served within a deadline.
+	// MaxEntries limits the queued requests of one shard. Each takes a few hundred bytes, and more could not be
+	// served within a deadline.
 	MaxEntries = 16_384
 
-	// MaxPatient bounds those of them that wait for units to come back. They may stay for long, so
-	// half of the places is kept for requests that only wait for units of another shard.
+	// MaxLongWaitEntries limits the entries that wait for a sold-out SKU to be back in stock (wait_ms). They can
+	// stay for a long time, so half of the capacity is left for requests that only wait for a transfer.
 	MaxPatient = MaxEntries / 2
 
-	// MaxStranded bounds those that need a SKU whose anchor does not answer, so that there is room for what
-	// can be sold.
+	// MaxEntriesPerDownAnchor limits the entries for SKUs of an unresponsive anchor, so that there is room for
+	// requests that can be served. A cart counts once for each such SKU.
 	MaxStranded = MaxEntries / 8
 )
 
-// ID names an entry of a desk, in order of arrival.
+// EntryID identifies an entry of a Scheduler. IDs increase in order of arrival.
 type ID uint64
 
-// Need is how many units of a SKU an entry takes.
+// Need is the number of units of one SKU that an entry requires.
 type Need struct {
 	SKU      allocator.SKU
 	Quantity allocator.Quantity
 }
 
-// Arrival is a request to be parked.
+// Arrival describes a request to be queued.
 type Arrival struct {
-	Request any    // the caller's record of it, which comes back with actions
-	Needs   []Need // each SKU once
-	// Blind: some SKU had no bucket here. Once all have one the request is proposed, even if units are
-	// short, because only the log checks policies.
+	Request any    // the caller's handle, which the actions for this entry carry
+	Needs   []Need // at most one per SKU
+	// PolicyUnchecked means that one of the SKUs had no bucket in this shard, or that its policy has changed. Once
+	// all SKUs have a bucket, the request is proposed even if units are lacking, because only the log checks
+	// policies.
 	Blind     bool
-	Parked    allocator.Millis // log time, by which shards compare ages
-	At        time.Time        // the same on the caller's clock
-	Deadline  time.Time        // when it must have been answered
-	WaitUntil time.Time        // until when it waits for units to come back; zero: it does not
-	Of        allocator.Key    // of a request that has other entries, of which one is enough; else zero
+	Parked    allocator.Millis // the arrival in log time, by which shards compare the ages of requests
+	At        time.Time        // the arrival on the caller's clock
+	Deadline  time.Time        // when the request times out
+	WaitUntil time.Time        // the end of a long wait; zero if the request does not wait for stock
+	Of        allocator.Key    // the key that the attempts of one any_of request share; otherwise zero
 	// Essential marks a command other than a new reservation. It is admitted and kept however long its pulls wait.
 	Essential bool
 }
 
-// Local tells what this shard has applied.
+// LocalState reads the buckets in this shard's applied state.
 type Local interface {
 	Level(sku allocator.SKU) allocator.BucketReport
 }
 
-// Desk holds the lines of one shard while it is led here. It is not safe for
-// concurrent use.
+// Scheduler holds the wait queues of one shard during one leader term. The caller reports events to it, and
+// executes the actions that Step returns. It is not safe for concurrent use.
 type Desk struct {
 	home         allocator.ShardID
 	anchorShards int
@@ -64,65 +65,75 @@ type Desk struct {
 
 	queues        map[allocator.SKU]*queue
 	entries       map[ID]*entry
-	anyOfEntries  map[allocator.Key][]*entry // by Of
-	longWaitCount int                        // entries with a WaitUntil
+	anyOfEntries  map[allocator.Key][]*entry // by AnyOfKey
+	longWaitCount int                        // the number of entries with a WaitUntil
 	lastID        ID
 	lastQueueSeq  uint64
 	timers        timerHeap
-	skipUntil     map[allocator.ShardID]time.Time // anchors that did not answer, and until when they are not asked first
-	needsByAnchor map[allocator.ShardID]int       // needs of the entries, by anchor
-	dirtyQueues   []*queue                        // to be served at the next step
-	actions       []Action                        // of the step at hand
+	skipUntil     map[allocator.ShardID]time.Time // until when an unresponsive anchor is not tried first
+	needsByAnchor map[allocator.ShardID]int       // the number of needs of all entries, by their SKU's anchor
+	dirtyQueues   []*queue                        // the queues to serve in the next step
+	actions       []Action                        // the actions that the next Step returns
 
 	windows       []*pullWindow // by the shard that is pulled from
 	initialWindow float64       // minPullWindow, except in simulations
 }
 
-// entry is a parked request.
+// entry is a queued request.
 type entry struct {
 	Arrival
-	id        ID
-	proposed  bool       // its command is on its way through the log
-	removed   bool       // it was answered
+	id       ID
+	proposed bool // The command has been proposed and has no result yet.
+	// The entry has left the scheduler, but may still be listed in its queues.
+	removed   bool
 	positions []position // one for each of Needs
 
-	// These fields summarize places, so that serving one queue takes constant time per entry, however large its cart.
-	positionIndex map[*queue]int // nil for up to maxScannedPositions places
-	shortCount    int            // places with short set
-	localCount    int            // places with here set
-	openedCount   int            // leading places that are known to have a bucket in this shard
+	// These fields summarize positions, so that serving one queue takes constant time per entry, however large its
+	// cart.
+	positionIndex map[*queue]int // nil for up to maxScannedPositions positions
+	shortCount    int            // positions with shortInCluster set
+	localCount    int            // positions with coveredLocally set
+	openedCount   int            // leading positions that are known to have a bucket in this shard
 }
 
 // maxScannedPositions is the size of a cart up to which a linear search is faster than a map.
 const maxScannedPositions = 32
 
-// position is where an entry stands in the line of one SKU.
+// position is the state of an entry in the queue of one SKU.
 type position struct {
-	queue          *queue
-	need           allocator.Quantity
-	shortInCluster bool // after everybody ahead is served, all shards together have too few units
-	coveredLocally bool // after everybody ahead is served, this shard has enough
+	queue *queue
+	need  allocator.Quantity
+	// All shards together have too few units once the earlier entries are served.
+	shortInCluster bool
+	coveredLocally bool // This shard has enough units once the earlier entries are served.
 }
 
-// NewDesk makes the desk of a shard without lines.
+// NewScheduler creates an empty Scheduler for the shard home. anchorShards is the number of shards that anchor
+// SKUs.
 func NewDesk(home allocator.ShardID, anchorShards int, local Local) *Desk {
 	return &Desk{
-		home: home, anchorShards: anchorShards, local: local, anyOfEntries: make(map[allocator.Key][]*entry),
-		queues: make(map[allocator.SKU]*queue), entries: make(map[ID]*entry), skipUntil: make(map[allocator.ShardID]time.Time), needsByAnchor: make(map[allocator.ShardID]int),
+		home:          home,
+		anchorShards:  anchorShards,
+		local:         local,
+		queues:        make(map[allocator.SKU]*queue),
+		entries:       make(map[ID]*entry),
+		anyOfEntries:  make(map[allocator.Key][]*entry),
+		skipUntil:     make(map[allocator.ShardID]time.Time),
+		needsByAnchor: make(map[allocator.ShardID]int),
 		initialWindow: minPullWindow,
 	}
 }
 
-// Len is the number of parked requests.
+// Len returns the number of queued requests.
 func (s *Desk) Len() int { return len(s.entries) }
 
-// Lined reports whether there is a line for a SKU.
+// HasQueue reports whether a SKU has a wait queue that is not empty.
 func (s *Desk) Lined(sku allocator.SKU) bool {
 	q := s.queues[sku]
 	return q != nil && len(q.entries) > 0
 }
 
-// Waiting counts the entries in the line of a SKU.
+// QueueLen returns the number of entries in the queue of a SKU.
 func (s *Desk) Waiting(sku allocator.SKU) (n int) {
 	if q := s.queues[sku]; q != nil {
 		for _, e := range q.entries {
@@ -149,14 +160,15 @@ func (s *Desk) Requests(sku allocator.SKU) iter.Seq[any] {
 	}
 }
 
-// Claimed reports whether a request in the line of a SKU may yet be served with the units that exist. A request that
-// waits for more units than all shards have together has no claim on them.
+// HasClaim reports whether a request in the queue of a SKU may yet be served with the units that exist. A request
+// that waits for more units than all shards have together has no claim on them.
 func (s *Desk) Claimed(sku allocator.SKU) bool {
 	q := s.queues[sku]
-	return q != nil && slices.ContainsFunc(q.entries, func(e *entry) bool { return !e.removed && (e.proposed || e.isSatisfiable()) })
+	hasClaim := func(e *entry) bool { return !e.removed && (e.proposed || e.isSatisfiable()) }
+	return q != nil && slices.ContainsFunc(q.entries, hasClaim)
 }
 
-// LastWait is the latest WaitUntil in the line of a SKU.
+// LatestWaitUntil returns the latest WaitUntil in the queue of a SKU, or the zero time if no entry has one.
 func (s *Desk) LastWait(sku allocator.SKU) (until time.Time) {
 	if q := s.queues[sku]; q != nil {
 		for _, e := range q.entries {
@@ -168,7 +180,8 @@ func (s *Desk) LastWait(sku allocator.SKU) (until time.Time) {
 	return until
 }
 
-// Stranded reports whether a request needs a SKU whose anchor does not answer, and many wait for that already.
+// BlockedByDownAnchor reports whether a request needs a SKU of an unresponsive anchor that has already reached
+// MaxEntriesPerDownAnchor. If so, it returns that anchor.
 func (s *Desk) Stranded(now time.Time, needs []Need) (anchor allocator.ShardID, ok bool) {
 	for _, n := range needs {
 		anchor = allocator.Anchor(n.SKU, s.anchorShards)
@@ -179,11 +192,12 @@ func (s *Desk) Stranded(now time.Time, needs []Need) (anchor allocator.ShardID, 
 	return 0, false
 }
 
-// Park admits a request. It returns false if too many requests are waiting, or if the request is not essential
+// Enqueue admits a request. It returns false if too many requests are waiting, or if the request is not essential
 // and would wait too long for a pull.
 func (s *Desk) Park(a Arrival) (ID, bool) {
 	longWait := !a.WaitUntil.IsZero()
-	if len(s.entries) >= MaxEntries || longWait && s.longWaitCount >= MaxPatient || !a.Essential && s.isCongested(&a) {
+	full := len(s.entries) >= MaxEntries || longWait && s.longWaitCount >= MaxPatient
+	if full || !a.Essential && s.isCongested(&a) {
 		return 0, false
 	}
 	s.lastID++
@@ -201,7 +215,7 @@ func (s *Desk) Park(a Arrival) (ID, bool) {
 	return e.id, true
 }
 
-// joinQueues puts an entry into the lines of its SKUs.
+// joinQueues adds an entry to the queues of its SKUs, and creates the queues that do not exist.
 func (s *Desk) joinQueues(e *entry) {
 	e.positions = make([]position, len(e.Needs))
 	e.shortCount = 0
@@ -228,14 +242,16 @@ func (s *Desk) joinQueues(e *entry) {
 	}
 }
 
-// Short says that the log found a proposed entry short of units. It keeps its place. needs is what it
-// needs by now; nil: the same. blind is as in Arrival: a bucket that was on its way has not come yet.
+// Requeue reports that the log found too few units for a proposed entry. The entry waits again and keeps its
+// position. needs replaces the entry's needs unless it is nil. policyUnchecked has the same meaning as in Arrival,
+// and is set if an expected bucket has not arrived.
 func (s *Desk) Short(id ID, needs []Need, policyUnchecked bool) {
 	e := s.entries[id]
 	if e == nil {
 		return
 	}
-	e.proposed, e.Blind = false, e.Blind || policyUnchecked
+	e.proposed = false
+	e.Blind = e.Blind || policyUnchecked
 	if needs != nil && !slices.Equal(needs, e.Needs) {
 		for _, p := range e.positions {
 			p.queue.entries = slices.DeleteFunc(p.queue.entries, func(o *entry) bool { return o == e })
@@ -246,15 +262,15 @@ func (s *Desk) Short(id ID, needs []Need, policyUnchecked bool) {
 	}
 	e.openedCount = 0
 	for i := range e.positions {
-		e.setCoveredLocally(&e.positions[i], false) // as it turned out
+		e.setCoveredLocally(&e.positions[i], false) // The log has shown otherwise.
 		e.positions[i].queue.reads.fruitlessCount++
 		e.positions[i].queue.pulls.incoming = incomingTransfer{}
 	}
 	s.markQueuesDirty(e)
-	s.timers.add(timer{at: e.Deadline, entryID: e.id}) // it may have rung meanwhile
+	s.timers.add(timer{at: e.Deadline, entryID: e.id}) // The deadline timer may have fired while the entry was proposed.
 }
 
-// Done says that the log has answered a proposed entry.
+// OnDecided removes a proposed entry for which the log has returned a final result.
 func (s *Desk) Done(id ID) {
 	if e := s.entries[id]; e != nil {
 		for i := range e.positions {
@@ -264,7 +280,8 @@ func (s *Desk) Done(id ID) {
 	}
 }
 
-// Served says that a request has its units. Its entries need none any more, and go to the log for their answer.
+// OnAnyOfServed reports that one attempt of an any_of request has reserved units. The other attempts with that key
+// no longer need units, and are proposed so that the log replays the result.
 func (s *Desk) Served(key allocator.Key) {
 	for _, e := range s.anyOfEntries[key] {
 		if !e.proposed {
@@ -273,7 +290,8 @@ func (s *Desk) Served(key allocator.Key) {
 	}
 }
 
-// removeEntry forgets an entry. Its lines lose it at the next step, because many entries often go at once.
+// removeEntry removes an entry from the scheduler. Its queues drop it in the next step, because many entries are
+// often removed at once.
 func (s *Desk) removeEntry(e *entry) {
 	e.removed = true
 	delete(s.entries, e.id)
@@ -288,7 +306,7 @@ func (s *Desk) removeEntry(e *entry) {
 	s.leaveQueues(e)
 }
 
-// leaveQueues counts an entry no more for the SKUs that it needed.
+// leaveQueues subtracts an entry's needs from the counts per anchor, and marks its queues as dirty.
 func (s *Desk) leaveQueues(e *entry) {
 	for _, n := range e.Needs {
 		s.needsByAnchor[allocator.Anchor(n.SKU, s.anchorShards)]--
@@ -296,8 +314,8 @@ func (s *Desk) leaveQueues(e *entry) {
 	s.markQueuesDirty(e)
 }
 
-// Close ends all lines, and gives the requests that are not in the log: those that were to be refused at the next Step, and
-// those in line, in order of arrival.
+// Close discards all queues, and returns the requests that are not in the log. The requests of actions that Step
+// has not returned yet come first, followed by the queued requests in order of arrival.
 func (s *Desk) Close() (requests []any) {
 	for _, a := range s.actions {
 		if a.Request != nil {
@@ -312,12 +330,13 @@ func (s *Desk) Close() (requests []any) {
 	clear(s.entries)
 	clear(s.anyOfEntries)
 	clear(s.queues)
-	s.actions, s.dirtyQueues = nil, nil
+	s.actions = nil
+	s.dirtyQueues = nil
 	s.windows = nil
 	return requests
 }
 
-// Changed says that another shard's level of a SKU has changed.
+// OnLevelChanged reports that another shard's level of a SKU has changed.
 func (s *Desk) Changed(sku allocator.SKU) {
 	if q := s.queues[sku]; q != nil {
 		q.reads.levelChanged = true
@@ -325,8 +344,8 @@ func (s *Desk) Changed(sku allocator.SKU) {
 	}
 }
 
-// Applied says that this shard has applied something. The lines whose bucket has changed are served at
-// the next step.
+// OnApplied reports that this shard has applied log entries. mark returns a value that changes whenever a SKU's
+// bucket changes. The queues whose bucket has changed are served in the next step.
 func (s *Desk) Applied(mark func(allocator.SKU) ledger.LevelMark) {
 	for sku, q := range s.queues {
 		m := mark(sku)
@@ -336,12 +355,13 @@ func (s *Desk) Applied(mark func(allocator.SKU) ledger.LevelMark) {
 		if q.hasMark && !m.SamePolicy(q.levelMark) {
 			q.recheckPolicy()
 		}
-		q.levelMark, q.hasMark = m, true
+		q.levelMark = m
+		q.hasMark = true
 		s.markDirty(q)
 	}
 }
 
-// markDirty has a line served at the next step.
+// markDirty schedules a queue to be served in the next step.
 func (s *Desk) markDirty(q *queue) {
 	if !q.dirty {
 		q.dirty = true
@@ -349,15 +369,15 @@ func (s *Desk) markDirty(q *queue) {
 	}
 }
 
-// markQueuesDirty does so with all lines of an entry.
+// markQueuesDirty schedules all queues of an entry to be served in the next step.
 func (s *Desk) markQueuesDirty(e *entry) {
 	for i := range e.positions {
 		s.markDirty(e.positions[i].queue)
 	}
 }
 
-// Step serves the lines in which something happened. It tells what is to be done, and when the next step
-// is due if nothing happens before; zero: never.
+// Step fires the due timers and serves the queues that have changed. It returns the actions to execute, and the
+// time at which Step must be called again if no event occurs first. That time is zero if no timer is set.
 func (s *Desk) Step(now time.Time) (actions []Action, next time.Time) {
 	s.fireDueTimers(now)
 	s.serveDirtyQueues(now)
@@ -367,7 +387,8 @@ func (s *Desk) Step(now time.Time) (actions []Action, next time.Time) {
 	return actions, s.nextTimer()
 }
 
-// Proposals serves the lines like Step, and gives only the entries to be proposed. The next Step has the rest.
+// TakeProposals serves the changed queues like Step, but returns only the ActionPropose actions. The next Step
+// returns the other actions.
 func (s *Desk) Proposals(now time.Time) (proposals []Action) {
 	s.serveDirtyQueues(now)
 	var rest []Action
@@ -382,9 +403,9 @@ func (s *Desk) Proposals(now time.Time) (proposals []Action) {
 	return proposals
 }
 
-// serveDirtyQueues serves the lines in which something happened.
+// serveDirtyQueues serves queues until none is dirty.
 func (s *Desk) serveDirtyQueues(now time.Time) {
-	// The order of a map must not show in what is done: the oldest line is first.
+	// Serve the oldest queue first, so that the actions do not depend on the iteration order of a map.
 	slices.SortFunc(s.dirtyQueues, func(a, b *queue) int { return cmp.Compare(b.seq, a.seq) })
 	for len(s.dirtyQueues) > 0 {
 		q := s.dirtyQueues[len(s.dirtyQueues)-1]
@@ -394,13 +415,14 @@ func (s *Desk) serveDirtyQueues(now time.Time) {
 	}
 }
 
-// propose has an entry proposed.
+// propose marks an entry as proposed, and emits the action that proposes it.
 func (s *Desk) propose(e *entry) {
 	e.proposed = true
 	s.emit(Action{Kind: Propose, ID: e.id, Request: e.Request})
 }
 
-// timeOut gives up on an entry.
+// timeOut removes an entry whose deadline has passed. The action names the unreachable shards that prevented a
+// decision, if there are any.
 func (s *Desk) timeOut(e *entry) {
 	var missing []allocator.ShardID
 	for i := range e.positions {
@@ -409,7 +431,7 @@ func (s *Desk) timeOut(e *entry) {
 		}
 	}
 	if len(missing) == 0 && e.Blind {
-		if sku := s.firstSKUWithoutBucket(e); sku != "" { // its anchor has not said whether there is such a SKU
+		if sku := s.firstSKUWithoutBucket(e); sku != "" { // The anchor has not said whether the SKU exists.
 			missing = []allocator.ShardID{allocator.Anchor(sku, s.anchorShards)}
 		}
 	}
@@ -417,7 +439,8 @@ func (s *Desk) timeOut(e *entry) {
 	s.removeEntry(e)
 }
 
-// firstSKUWithoutBucket is a SKU of an entry that has no bucket here, and gets none with what arrives; empty: there is none.
+// firstSKUWithoutBucket returns the first SKU of an entry that has no bucket in this shard and gets none from an
+// incoming transfer. It returns "" if there is no such SKU.
 func (s *Desk) firstSKUWithoutBucket(e *entry) allocator.SKU {
 	for ; e.openedCount < len(e.positions); e.openedCount++ {
 		q := e.positions[e.openedCount].queue
@@ -430,36 +453,38 @@ func (s *Desk) firstSKUWithoutBucket(e *entry) allocator.SKU {
 
 func (s *Desk) emit(a Action) { s.actions = append(s.actions, a) }
 
-// Kind says what an Action asks for.
+// ActionKind says what the caller must do for an Action.
 type Kind uint8
 
-// Kinds of actions.
+// These are the kinds of actions.
 const (
-	// Propose entry ID: all its units are here. Short or Done must follow.
+	// ActionPropose proposes the entry ID, whose units are all in this shard. The caller must then call Requeue or
+	// OnDecided.
 	Propose Kind = iota + 1
-	// Refuse entry ID: it needs Quantity units of SKU, and there are only Units in all shards
-	// together. With Unknown there is no such SKU. The desk has forgotten the entry.
+	// ActionReject rejects the entry ID, which needs Quantity units of SKU while all shards together have only
+	// Available. If SKUNotFound is set, the SKU does not exist. The scheduler has removed the entry.
 	Refuse
-	// Late: the deadline of entry ID is over. Missing are shards that could not be asked and may have
-	// its units. The desk has forgotten the entry.
+	// ActionTimeOut ends the entry ID, whose deadline has passed. MissingShards lists unreachable shards that may
+	// have its units. The scheduler has removed the entry.
 	Late
-	// Look: find out what all shards have of SKU. Picture must follow.
+	// ActionRead reads the stock of SKU in all shards. The caller must then call OnRead.
 	Look
-	// Unsound: a picture of SKU misses units although it is consistent: a bug, or damage. It is not
-	// used.
+	// ActionReportBadView reports that a consistent read of SKU lacks units, which indicates a bug or corruption.
+	// The scheduler bases no rejection on that read.
 	Unsound
-	// Pull: ask Giver for Quantity units of SKU, or with Open for a bucket without units. Granted must
-	// follow.
+	// ActionPull requests Quantity units of SKU from Donor. With OpenBucket, the donor also opens a bucket if it
+	// grants no units. The caller must then call OnPullFinished.
 	Pull
-	// Shed rejects entry ID as overload, because its pulls would wait too long. The desk has forgotten the entry.
+	// ActionShed rejects the entry ID as overload, because its pulls would wait too long. The scheduler has removed
+	// the entry.
 	Shed
 )
 
-// Action is something to be done.
+// Action is an instruction from the Scheduler to its caller. The ActionKind constants say which fields are set.
 type Action struct {
 	Kind     Kind
 	ID       ID
-	Request  any // of entry ID
+	Request  any // the Request of the entry's Arrival
 	SKU      allocator.SKU
 	Units    allocator.Quantity
 	Unknown  bool
@@ -467,11 +492,11 @@ type Action struct {
 	Giver    allocator.ShardID
 	Quantity allocator.Quantity
 	Open     bool
-	// Claims is what a Pull is for, oldest first; they add up to Quantity.
+	// Claims lists the requests that an ActionPull is for, oldest first. Their units add up to Quantity.
 	Claims []Claim
 }
 
-// positionIn is where the entry stands in a line.
+// positionIn returns the entry's position in a queue, or nil if the entry is not in that queue.
 func (e *entry) positionIn(q *queue) *position {
 	if i, ok := e.positionIndex[q]; ok {
 		return &e.positions[i]
@@ -484,18 +509,18 @@ func (e *entry) positionIn(q *queue) *position {
 	return nil
 }
 
-// isSatisfiable reports whether there are enough units for all needs of the entry, in this shard or others.
-// Only then it keeps units from those behind it.
+// isSatisfiable reports whether all shards together may have enough units for every need of the entry. Only such an
+// entry withholds units from the entries behind it.
 func (e *entry) isSatisfiable() bool {
 	return e.shortCount == 0
 }
 
-// isCoveredLocally reports whether all units of the entry are here.
+// isCoveredLocally reports whether this shard has the units for every need of the entry.
 func (e *entry) isCoveredLocally() bool {
 	return e.localCount == len(e.positions)
 }
 
-// setCoveredLocally records whether this shard has the stock for one of the entry's places.
+// setCoveredLocally records whether this shard has the units for one of the entry's positions.
 func (e *entry) setCoveredLocally(p *position, covered bool) {
 	if covered && !p.coveredLocally {
 		e.localCount++
@@ -505,5 +530,5 @@ func (e *entry) setCoveredLocally(p *position, covered bool) {
 	p.coveredLocally = covered
 }
 
-// isLongWaiting reports whether the entry still waits for units to come back.
+// isLongWaiting reports whether the entry is still willing to wait for a sold-out SKU to be back in stock.
 func (e *entry) isLongWaiting(now time.Time) bool { return now.Before(e.WaitUntil) }

@@ -8,8 +8,8 @@ import (
 	"stockade/allocator"
 )
 
-// schedulerTest is a desk with what a test tells it: home is shard 0 of a cluster of
-// three, virtual time goes on by hand.
+// schedulerTest drives the Scheduler of shard 0 in a cluster of three shards. The test sets the local buckets and
+// advances the time.
 type schedulerTest struct {
 	t         *testing.T
 	scheduler *Desk
@@ -23,7 +23,7 @@ func newSchedulerTest(t *testing.T) *schedulerTest {
 	return c
 }
 
-// Level implements Local.
+// Level implements LocalState.
 func (c *schedulerTest) Level(sku allocator.SKU) allocator.BucketReport {
 	if r := c.buckets[sku]; r != nil {
 		return *r
@@ -31,7 +31,7 @@ func (c *schedulerTest) Level(sku allocator.SKU) allocator.BucketReport {
 	return allocator.BucketReport{Shard: 0, Shards: 3}
 }
 
-// setAvailable puts units into the home's bucket, in place of those that were there.
+// setAvailable sets the available units of a local bucket, and creates the bucket if necessary.
 func (c *schedulerTest) setAvailable(sku allocator.SKU, units allocator.Quantity) {
 	r := c.buckets[sku]
 	if r == nil {
@@ -51,10 +51,10 @@ func (c *schedulerTest) receive(sku allocator.SKU, from allocator.ShardID, units
 	c.setAvailable(sku, r.Available+units)
 }
 
-// enqueueNeeds has a proposal come in that waits for nothing.
+// enqueueNeeds queues a request without a long wait.
 func (c *schedulerTest) enqueueNeeds(needs ...Need) ID { return c.enqueue(Arrival{Needs: needs}) }
 
-// enqueue parks; an arrival without age or deadline gets some.
+// enqueue queues a request. The age defaults to now, and the deadline to a second from now.
 func (c *schedulerTest) enqueue(a Arrival) ID {
 	c.t.Helper()
 	a.At = c.now
@@ -66,13 +66,13 @@ func (c *schedulerTest) enqueue(a Arrival) ID {
 	}
 	id, ok := c.scheduler.Park(a)
 	if !ok {
-		c.t.Fatal("there is no room")
+		c.t.Fatal("the scheduler rejected the request, want it queued")
 	}
 	return id
 }
 
-// deliverView shows what the three shards have; a negative number is a shard that
-// does not answer.
+// deliverView reports a read with the given units per shard. A negative number stands for a shard that did not
+// respond. The report of shard 0 comes from the local bucket.
 func (c *schedulerTest) deliverView(sku allocator.SKU, units ...allocator.Quantity) {
 	var cut allocator.Cut
 	var missing []allocator.ShardID
@@ -90,22 +90,23 @@ func (c *schedulerTest) deliverView(sku allocator.SKU, units ...allocator.Quanti
 	c.scheduler.Picture(sku, c.now, cut, missing, true)
 }
 
-// expectActions checks what the desk wants done.
+// expectActions runs one step and checks its actions. It returns when the next step is due.
 func (c *schedulerTest) expectActions(want ...Action) (next time.Time) {
 	c.t.Helper()
 	got, next := c.scheduler.Step(c.now)
 	for i := range got {
 		if got[i].Kind == Pull && i < len(want) && want[i].Claims == nil {
-			got[i].Claims = nil // the test does not care
+			got[i].Claims = nil // The test does not check the claims.
 		}
 	}
 	if len(got)+len(want) > 0 && !reflect.DeepEqual(got, want) {
-		c.t.Errorf("got  %s\nwant %s", describeActions(got), describeActions(want))
+		c.t.Errorf("wrong actions:\ngot  %s\nwant %s", describeActions(got), describeActions(want))
 	}
 	return next
 }
 
-// unitsKeptFrom is how many units of a SKU are kept from an entry of shard 1.
+// unitsKeptFrom returns how many units of a SKU the scheduler withholds from a request of shard 1 that was queued
+// at the given time.
 func (c *schedulerTest) unitsKeptFrom(sku allocator.SKU, queuedAt allocator.Millis) allocator.Quantity {
 	const plenty = 1000
 	units, _ := c.scheduler.Yield(sku, plenty, 1, []Claim{{queuedAt, plenty}})
@@ -131,7 +132,7 @@ func rejectAction(id ID, n Need, units allocator.Quantity) Action {
 	return Action{Kind: Refuse, ID: id, SKU: n.SKU, Quantity: n.Quantity, Units: units}
 }
 
-// skuAnchoredAt is a SKU whose anchor, of three shards, is the shard.
+// skuAnchoredAt returns a SKU whose anchor, in a cluster of three, is shard.
 func skuAnchoredAt(shard allocator.ShardID) allocator.SKU {
 	for i := 'a'; ; i++ {
 		if sku := allocator.SKU("x" + string(i)); allocator.Anchor(sku, 3) == shard {
@@ -140,7 +141,7 @@ func skuAnchoredAt(shard allocator.ShardID) allocator.SKU {
 	}
 }
 
-// TestFirstComeFirstServed proposes in order of arrival as far as the units go.
+// TestFirstComeFirstServed checks that entries are proposed in order of arrival, as far as the units go.
 func TestFirstComeFirstServed(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
@@ -149,11 +150,11 @@ func TestFirstComeFirstServed(t *testing.T) {
 	c.deliverView("a", 0, 3, 1)
 	c.expectActions(pullAction("a", 1, 3), pullAction("a", 2, 1))
 	c.receive("a", 2, 1)
-	c.expectActions() // it is for the first, who needs two
+	c.expectActions() // The unit is kept for the first entry, which needs two.
 	c.receive("a", 1, 2)
 	c.expectActions(proposeAction(first), proposeAction(second))
 	c.setAvailable("a", 3)
-	c.expectActions() // they are for those who are proposed
+	c.expectActions() // The units are kept for the proposed entries.
 	c.setAvailable("a", 0)
 	c.scheduler.Done(second)
 	c.scheduler.Done(first)
@@ -165,12 +166,12 @@ func TestFirstComeFirstServed(t *testing.T) {
 	c.scheduler.Done(third)
 	c.expectActions()
 	if c.scheduler.Len() != 0 || c.scheduler.Lined("a") {
-		t.Error("somebody is still there")
+		t.Error("an entry or a queue remains after all entries were served, want none")
 	}
 }
 
-// TestLargeRequestDoesNotBlockQueue refuses who asks for more than there is; one that
-// waits for more stays, and keeps nothing from those behind.
+// TestLargeRequestDoesNotBlockQueue checks that a request for more units than exist is rejected. In a long wait,
+// such a request stays, but withholds no units from later entries.
 func TestLargeRequestDoesNotBlockQueue(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 2)
@@ -184,15 +185,14 @@ func TestLargeRequestDoesNotBlockQueue(t *testing.T) {
 	c.scheduler.Done(small)
 	c.expectActions()
 	if n := c.scheduler.Waiting("a"); n != 1 {
-		t.Errorf("%d wait, want order %d alone", n, waits)
+		t.Errorf("the queue has %d entries, want only entry %d", n, waits)
 	}
 	if claim := c.unitsKeptFrom("a", 1<<50); claim != 0 {
-		t.Errorf("who waits claims %d units", claim)
+		t.Errorf("the unsatisfiable entry claims %d units, want 0", claim)
 	}
 }
 
-// TestLongWaitsAreServedInOrder brings units back one by one, with somebody new
-// each time.
+// TestLongWaitsAreServedInOrder releases units one at a time, and adds a new entry before each.
 func TestLongWaitsAreServedInOrder(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
@@ -211,7 +211,7 @@ func TestLongWaitsAreServedInOrder(t *testing.T) {
 		c.expectActions()
 		ids = ids[1:]
 	}
-	// Units elsewhere come by a pull: the level tells that there are some.
+	// A level change reveals a unit in another shard, which is then pulled.
 	c.now = c.now.Add(20 * time.Millisecond)
 	c.scheduler.Changed("a")
 	c.expectActions(readAction("a"))
@@ -219,7 +219,7 @@ func TestLongWaitsAreServedInOrder(t *testing.T) {
 	c.expectActions(pullAction("a", 2, 1))
 }
 
-// TestLongWaitEndsWithRejection refuses when the wait is over, on a new picture.
+// TestLongWaitEndsWithRejection checks that an entry is rejected when its wait ends, based on a new read.
 func TestLongWaitEndsWithRejection(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
@@ -230,46 +230,47 @@ func TestLongWaitEndsWithRejection(t *testing.T) {
 	for c.now.Before(end) {
 		next := c.expectActions()
 		if idle := next.Sub(c.now); idle < 200*time.Millisecond && next.Before(end) {
-			t.Fatalf("the next look is after %v", idle)
+			t.Fatalf("the next idle read is due after %v, want at least 200ms", idle)
 		}
-		if c.now = next; c.now.Before(end) {
+		c.now = next
+		if c.now.Before(end) {
 			c.expectActions(readAction("a"))
 			c.deliverView("a", 0, 0, 0)
 		}
 	}
 	if c.now != end {
-		t.Fatalf("it wakes %v after the end", c.now.Sub(end))
+		t.Fatalf("the scheduler wakes %v after the end of the wait, want 0s", c.now.Sub(end))
 	}
 	c.expectActions(readAction("a"))
 	c.deliverView("a", 0, 0, 0)
 	c.expectActions(rejectAction(id, Need{"a", 1}, 0))
 }
 
-// TestCartNeedsAllItsLines proposes a cart when the units of all its SKUs are here; what
-// it can't use it leaves to others at once.
+// TestCartNeedsAllItsLines checks that a cart keeps its local unit while it pulls the other, and releases that unit
+// to later entries as soon as the cart is rejected.
 func TestCartNeedsAllItsLines(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 1)
 	c.setAvailable("b", 0)
 	cart := c.enqueueNeeds(Need{"a", 1}, Need{"b", 1})
-	c.expectActions(readAction("b")) // the unit of a is here
+	c.expectActions(readAction("b")) // The unit of a is already in this shard.
 	c.deliverView("b", 0, 1, 0)
 	small := c.enqueueNeeds(Need{"a", 1})
 	c.expectActions(readAction("a"), pullAction("b", 1, 1))
 	c.deliverView("a", 1, 0, 0)
-	c.expectActions() // and kept
+	c.expectActions() // The cart keeps the unit of a.
 	if claim := c.unitsKeptFrom("a", 1<<50); claim != 1 {
-		t.Errorf("%d units of a are claimed", claim)
+		t.Errorf("%d units of a are claimed, want 1", claim)
 	}
 	c.now = c.now.Add(MaxPictureAge)
-	c.scheduler.Granted(c.now, "b", 1, 0) // somebody was quicker
+	c.scheduler.Granted(c.now, "b", 1, 0) // Another request took the unit first.
 	c.deliverView("a", 1, 0, 0)
 	c.deliverView("b", 0, 0, 0)
 	c.expectActions(readAction("a"), rejectAction(cart, Need{"b", 1}, 0), proposeAction(small))
 }
 
-// TestUnsatisfiableCartClaimsNoUnits has a cart in both lines, of which one has no
-// units: the other's go to whoever is behind it.
+// TestUnsatisfiableCartClaimsNoUnits lets a cart wait for two SKUs, of which one is sold out. The units of the
+// other SKU must go to later entries.
 func TestUnsatisfiableCartClaimsNoUnits(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 1)
@@ -281,7 +282,7 @@ func TestUnsatisfiableCartClaimsNoUnits(t *testing.T) {
 	c.expectActions(readAction("a"))
 	c.deliverView("a", 1, 0, 0)
 	if claim := c.unitsKeptFrom("a", 1<<50); claim != 0 {
-		t.Errorf("%d units of a are claimed", claim)
+		t.Errorf("%d units of a are claimed, want 0", claim)
 	}
 	small := c.enqueueNeeds(Need{"a", 1})
 	c.expectActions(proposeAction(small))
@@ -293,8 +294,8 @@ func TestUnsatisfiableCartClaimsNoUnits(t *testing.T) {
 	c.expectActions(proposeAction(cart))
 }
 
-// TestUncheckedEntryIsProposedOnce opens the bucket first: what its policy says is the
-// log's to tell.
+// TestUncheckedEntryIsProposedOnce checks that an entry for a sold-out SKU without a local bucket is not rejected
+// until the bucket is open and the log has checked the SKU's policy.
 func TestUncheckedEntryIsProposedOnce(t *testing.T) {
 	c := newSchedulerTest(t)
 	sku := skuAnchoredAt(2)
@@ -306,14 +307,14 @@ func TestUncheckedEntryIsProposedOnce(t *testing.T) {
 	open.Open = true
 	c.expectActions(open)
 	c.scheduler.Granted(c.now, sku, 2, 0)
-	c.setAvailable(sku, 0) // the policy has arrived
+	c.setAvailable(sku, 0) // The bucket and its policy have arrived.
 	c.expectActions(proposeAction(id))
 	c.scheduler.Short(id, nil, false)
 	c.deliverView(sku, 0, 0, 0)
 	c.expectActions(rejectAction(id, Need{sku, 1}, 0))
 }
 
-// expectAnchorPull has the anchor of a SKU, which is shard 2 and is asked first, send so many units for a claim of one.
+// expectAnchorPull expects a pull of one unit from shard 2, the SKU's anchor, and grants the given units.
 func (c *schedulerTest) expectAnchorPull(sku allocator.SKU, units allocator.Quantity) {
 	c.t.Helper()
 	claim := pullAction(sku, 2, 1)
@@ -322,7 +323,8 @@ func (c *schedulerTest) expectAnchorPull(sku allocator.SKU, units allocator.Quan
 	c.scheduler.Granted(c.now, sku, 2, units)
 }
 
-// TestFirstPullGoesToAnchor: what it sends is waited for, and sold in the entry that brings it.
+// TestFirstPullGoesToAnchor checks that the queue waits for the anchor's grant without reading other shards, and
+// proposes the request together with the incoming transfer.
 func TestFirstPullGoesToAnchor(t *testing.T) {
 	c := newSchedulerTest(t)
 	sku := skuAnchoredAt(2)
@@ -331,13 +333,13 @@ func TestFirstPullGoesToAnchor(t *testing.T) {
 	c.expectActions()
 	c.scheduler.Arriving(sku, 2, 1)
 	c.expectActions(proposeAction(id))
-	c.scheduler.Short(id, nil, false) // the entry with the transfer was lost
+	c.scheduler.Short(id, nil, false) // The log entry with the transfer was lost.
 	c.expectActions()
 	c.now = c.now.Add(anchorDeliveryWait)
 	c.expectActions(readAction(sku))
 }
 
-// TestUnknownSKU needs no more than the anchor's word.
+// TestUnknownSKU checks that the anchor's report is enough to reject a nonexistent SKU.
 func TestUnknownSKU(t *testing.T) {
 	c := newSchedulerTest(t)
 	sku := skuAnchoredAt(2)
@@ -349,8 +351,8 @@ func TestUnknownSKU(t *testing.T) {
 	c.expectActions(Action{Kind: Refuse, ID: id, SKU: sku, Quantity: 1, Unknown: true})
 }
 
-// TestMissingShardIsNamed neither serves nor refuses what only a silent shard
-// could.
+// TestMissingShardIsNamed checks that an entry times out, instead of being rejected, if only an unresponsive shard
+// may have its units.
 func TestMissingShardIsNamed(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
@@ -361,8 +363,9 @@ func TestMissingShardIsNamed(t *testing.T) {
 		c.deliverView("a", 0, -1, 0)
 		for acted := false; !acted && c.now.Before(simStart.Add(time.Second)); {
 			actions, next := c.scheduler.Step(c.now)
-			if acted = len(actions) > 0; acted && actions[0].Kind != Look {
-				t.Fatal(describeActions(actions))
+			acted = len(actions) > 0
+			if acted && actions[0].Kind != Look {
+				t.Fatalf("got the actions %s, want only reads", describeActions(actions))
 			} else if acted {
 				reads++
 			} else {
@@ -371,16 +374,16 @@ func TestMissingShardIsNamed(t *testing.T) {
 		}
 	}
 	if reads < 10 || reads > 60 {
-		t.Errorf("it looked %d times in a second", reads)
+		t.Errorf("got %d reads in a second, want 10 to 60", reads)
 	}
 	c.expectActions(Action{Kind: Late, ID: id, Missing: []allocator.ShardID{1}})
 	if next := c.expectActions(); !next.IsZero() {
-		t.Error("there is still an alarm")
+		t.Error("a timer remains after the last entry left, want none")
 	}
 }
 
-// TestRejectionNeedsValidView does not stand on one that is old, not final, not
-// complete or not consistent.
+// TestRejectionNeedsValidView checks that a view justifies no rejection if it is stale, incomplete, inconsistent or
+// not marked canReject.
 func TestRejectionNeedsValidView(t *testing.T) {
 	empty := func(shard allocator.ShardID) allocator.BucketReport {
 		return allocator.BucketReport{Shard: shard, Shards: 3, Known: true}
@@ -395,9 +398,9 @@ func TestRejectionNeedsValidView(t *testing.T) {
 		rejected  bool
 	}{
 		"a good one":     {cut: allocator.Cut{empty(0), empty(1), empty(2)}, canReject: true, rejected: true},
-		"old enough":     {cut: allocator.Cut{empty(0), empty(1), empty(2)}, age: MaxPictureAge, canReject: true, rejected: true},
+		"maximum age":    {cut: allocator.Cut{empty(0), empty(1), empty(2)}, age: MaxPictureAge, canReject: true, rejected: true},
 		"too old":        {cut: allocator.Cut{empty(0), empty(1), empty(2)}, age: MaxPictureAge + 1, canReject: true},
-		"not final":      {cut: allocator.Cut{empty(0), empty(1), empty(2)}},
+		"cannot reject":  {cut: allocator.Cut{empty(0), empty(1), empty(2)}},
 		"not complete":   {cut: allocator.Cut{empty(0), empty(2)}, missing: []allocator.ShardID{1}, canReject: true},
 		"not consistent": {cut: allocator.Cut{empty(0), acked, empty(2)}, canReject: true},
 	}
@@ -409,12 +412,12 @@ func TestRejectionNeedsValidView(t *testing.T) {
 		c.scheduler.Picture("a", c.now.Add(-tt.age), tt.cut, tt.missing, tt.canReject)
 		got, _ := c.scheduler.Step(c.now)
 		if rejected := len(got) > 0 && got[0].Kind == Refuse && got[0].ID == id; rejected != tt.rejected {
-			t.Errorf("%s: %s", name, describeActions(got))
+			t.Errorf("%s: got the actions %s, want a rejection: %v", name, describeActions(got), tt.rejected)
 		}
 	}
 }
 
-// TestViewWithLostUnitsIsReported reports a picture that misses units, and refuses nobody.
+// TestViewWithLostUnitsIsReported checks that such a view causes a report and no rejection.
 func TestViewWithLostUnitsIsReported(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
@@ -435,11 +438,10 @@ func TestSchedulerIsBounded(t *testing.T) {
 		c.enqueueNeeds(Need{"a", 1})
 	}
 	if _, ok := c.scheduler.Park(Arrival{Needs: []Need{{"b", 1}}}); ok || c.scheduler.Lined("b") {
-		t.Error("it takes more than its bound")
+		t.Error("a full scheduler queued another request, want it rejected")
 	}
 }
 
-// TestEntriesOfDownAnchorAreBounded: those who need a SKU of a shard that does not answer have a part of the places only.
 func TestEntriesOfDownAnchorAreBounded(t *testing.T) {
 	c := newSchedulerTest(t)
 	gone := []Need{{skuAnchoredAt(1), 1}}
@@ -449,7 +451,7 @@ func TestEntriesOfDownAnchorAreBounded(t *testing.T) {
 	stranded := func(want bool, needs []Need) {
 		t.Helper()
 		if anchor, ok := c.scheduler.Stranded(c.now, needs); ok != want || ok && anchor != 1 {
-			t.Errorf("%v: stranded %v, by shard %d", needs, ok, anchor)
+			t.Errorf("needs %v: blocked is %v by shard %d, want %v by shard 1", needs, ok, anchor, want)
 		}
 	}
 	stranded(false, gone)
@@ -463,8 +465,8 @@ func TestEntriesOfDownAnchorAreBounded(t *testing.T) {
 	stranded(false, gone)
 }
 
-// TestDeadlineComesWhileProposed waits for the log's word, which may still be
-// good; only when it is not the time is over.
+// TestDeadlineComesWhileProposed checks that a proposed entry waits for the log's result even after its deadline.
+// It times out only if the log finds too few units.
 func TestDeadlineComesWhileProposed(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 1)
@@ -480,29 +482,30 @@ func TestDeadlineComesWhileProposed(t *testing.T) {
 	c.expectActions(Action{Kind: Late, ID: bad})
 }
 
-// TestCloseReturnsUnproposedRequests gives back who is not in the log: also who was just refused, which nobody has been told, and nobody twice.
+// TestCloseReturnsUnproposedRequests checks that Close returns each request that is not in the log exactly once,
+// including a request whose rejection has not been executed yet.
 func TestCloseReturnsUnproposedRequests(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
 	c.setAvailable("b", 0)
-	c.enqueue(Arrival{Request: "refused", Needs: []Need{{"a", 1}}})
+	c.enqueue(Arrival{Request: "rejected", Needs: []Need{{"a", 1}}})
 	c.enqueue(Arrival{Request: "waits", Needs: []Need{{"b", 1}}})
 	c.expectActions(readAction("a"), readAction("b"))
 	c.deliverView("a", 0, 0, 0)
 	if all := c.scheduler.Proposals(c.now); len(all) > 0 {
-		t.Errorf("proposes %s", describeActions(all))
+		t.Errorf("got the proposals %s, want none", describeActions(all))
 	}
 	c.setAvailable("b", 1)
-	if left := c.scheduler.Close(); !reflect.DeepEqual(left, []any{"refused", "waits"}) {
-		t.Errorf("gives back %v", left)
+	if left := c.scheduler.Close(); !reflect.DeepEqual(left, []any{"rejected", "waits"}) {
+		t.Errorf("Close returned %v, want [rejected waits]", left)
 	}
 	if all := c.scheduler.Proposals(c.now); len(all) > 0 {
-		t.Errorf("proposes %s after the end", describeActions(all))
+		t.Errorf("got the proposals %s after Close, want none", describeActions(all))
 	}
 }
 
-// TestRequeueKeepsPosition puts an entry back where it was; other needs, as after
-// a change of policy, move it to other lines.
+// TestRequeueKeepsPosition checks that a requeued entry keeps its position. If its needs have changed, as after a
+// policy change, it moves to the other queues.
 func TestRequeueKeepsPosition(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 1)
@@ -511,7 +514,7 @@ func TestRequeueKeepsPosition(t *testing.T) {
 	second := c.enqueueNeeds(Need{"a", 1})
 	c.expectActions(proposeAction(first), readAction("a"))
 	c.scheduler.Short(first, nil, false)
-	c.expectActions(proposeAction(first)) // not the second
+	c.expectActions(proposeAction(first)) // The second entry does not overtake.
 	third := c.enqueueNeeds(Need{"b", 1})
 	c.setAvailable("b", 0)
 	c.expectActions(readAction("b"))
@@ -519,14 +522,14 @@ func TestRequeueKeepsPosition(t *testing.T) {
 	c.setAvailable("b", 1)
 	c.expectActions(proposeAction(second), proposeAction(first))
 	if c.scheduler.Waiting("a") != 1 || c.scheduler.Waiting("b") != 2 {
-		t.Errorf("%d in line for a, %d for b", c.scheduler.Waiting("a"), c.scheduler.Waiting("b"))
+		t.Errorf("the queues of a and b have %d and %d entries, want 1 and 2", c.scheduler.Waiting("a"), c.scheduler.Waiting("b"))
 	}
 	c.scheduler.Done(first)
 	c.expectActions(proposeAction(third))
 }
 
-// TestUnitsInTransitAreNotPulledAgain counts what is on its way: asked for, granted, and
-// sent by the picture. What was granted and is lost shows when a picture has it.
+// TestUnitsInTransitAreNotPulledAgain checks that units count as expected if they are requested, granted, or in
+// transit according to the view. Only the rest is pulled again.
 func TestUnitsInTransitAreNotPulledAgain(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
@@ -536,9 +539,10 @@ func TestUnitsInTransitAreNotPulledAgain(t *testing.T) {
 	c.expectActions(pullAction("a", 1, 3), pullAction("a", 2, 1))
 	c.now = c.now.Add(time.Millisecond)
 	c.scheduler.Granted(c.now, "a", 1, 3)
-	c.expectActions(readAction("a")) // but no ask
+	c.expectActions(readAction("a")) // There is no further pull.
 	c.scheduler.Granted(c.now, "a", 2, 0)
-	c.expectActions() // first comes what is on its way, and a share with it
+	// The queue first waits for the granted units, which may include extra units.
+	c.expectActions()
 	c.now = c.now.Add(maxReadPause + time.Millisecond)
 	cut := allocator.Cut{c.Level("a"),
 		{Shard: 1, Shards: 3, Known: true, Flows: []allocator.Flow{{Peer: 0, Sent: 3}}},
@@ -548,8 +552,8 @@ func TestUnitsInTransitAreNotPulledAgain(t *testing.T) {
 	c.expectActions(pullAction("a", 2, 1))
 }
 
-// TestOlderEntriesKeepTheirUnits: the oldest of the cluster gets what there is, with
-// equal ages the lower shard.
+// TestOlderEntriesKeepTheirUnits checks that the oldest request in the cluster gets the units, and that the lower
+// shard wins a tie.
 func TestOlderEntriesKeepTheirUnits(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
@@ -557,10 +561,10 @@ func TestOlderEntriesKeepTheirUnits(t *testing.T) {
 	c.enqueue(Arrival{Needs: []Need{{"a", 3}}, Parked: 200})
 	for queuedAt, want := range map[allocator.Millis]allocator.Quantity{99: 0, 100: 2, 150: 2, 200: 5, 300: 5} {
 		if got := c.unitsKeptFrom("a", queuedAt); got != want {
-			t.Errorf("an entry of %d finds %d claimed, want %d", queuedAt, got, want)
+			t.Errorf("a remote request queued at %d is denied %d units, want %d", queuedAt, got, want)
 		}
 	}
 	if got := c.unitsKeptFrom("b", 300); got != 0 {
-		t.Errorf("%d claimed without a line", got)
+		t.Errorf("%d units of a SKU without a queue are claimed, want 0", got)
 	}
 }

@@ -11,62 +11,67 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/testseed"
 )
 
-// A simulator of a whole cluster's lines: the desks under test and the real state
-// machines of their shards, with clients, couriers, proposals, looks and levels as
-// events of one queue. Delays, losses, repetitions and leader changes come from a
-// seed; there is no goroutine and no real time, so a seed is a script. After each
-// event the simulator checks that no unit was lost or made, and with each refusal
-// that there were too few units, everywhere together, within MaxPictureAge.
+// These files implement a deterministic simulator of a whole cluster. It runs the real Schedulers, outbox Senders and
+// ledgers. Client requests, deliveries, proposals, reads and level updates are events in one queue. A seed determines
+// all delays, losses, duplicates and leader changes. There are no goroutines and no real time, so a seed always gives
+// the same trace.
 //
-// sim_test.go has the run, simhome_test.go a shard and its leader, simlog_test.go
-// the log and what is repeated, simops_test.go what is asked beside reservations,
-// simheld_test.go what a reservation must be by that, simsplit_test.go what a split
-// changes.
+// After each event, the simulator checks that no unit was lost or created. For each rejection, it checks that all
+// shards together had too few units at some point during the request, or within MaxViewAgeToReject.
+//
+//   - sim_test.go runs the simulation.
+//   - simshard_test.go simulates a shard and its leader.
+//   - simlog_test.go simulates the log, restarts, retries and duplicates.
+//   - simops_test.go simulates the requests other than reservations.
+//   - simreservation_test.go tracks the expected state of each reservation.
+//   - simdistribution_test.go simulates stock distribution.
+//   - simsplit_test.go simulates a cluster split.
 
-// plan says what a run is made of.
+// plan holds the parameters of a simulation run. Unless noted otherwise, a float64 is a probability.
 type plan struct {
 	shards            int
 	skus              int
-	stock             func(r *rand.Rand) allocator.Quantity // of one SKU in one shard
+	stock             func(r *rand.Rand) allocator.Quantity // draws the units of one SKU in one shard
 	orders            int
-	lines             int                 // at most, of one order
-	quantity          allocator.Quantity  // at most, of one line
-	arrivalSpread     time.Duration       // over which orders come in
-	maxWait           time.Duration       // how long an order waits in line, at most
-	timeout           time.Duration       // until an order's deadline
-	maxDelay          time.Duration       // of a hop or a commit, at most
-	loss              float64             // of a message between shards, each way
-	duplicateDelivery float64             // how often a delivery arrives twice
-	elections         int                 // changes of leader
-	cancel            float64             // how many orders that were served are canceled
-	useLevels         bool                // pictures come from levels, if they are fresh
-	drop              float64             // how often what is under way to the log when a term ends never gets there
-	resend            float64             // how many orders arrive once more, later
-	retry             float64             // how many are sent again while they are under way, because a connection broke
-	overtake          float64             // how many are sent again, and that arrives first
-	keyReuse          float64             // how many meet another cart under the same key
-	confirm           float64             // how many orders that were served are confirmed, some too late
-	ttl               time.Duration       // of holds; 0: they outlive the run
-	restarts          int                 // of replicas from a snapshot and the log after it
-	demand            float64             // units a second that a shard says it is asked for, at most
-	restock           int                 // deposits
-	adjust            int                 // corrections of the count, up and down
-	pause             int                 // times that the sale of a SKU is paused and resumed
-	extend            float64             // how many orders that were served are extended, some too late
-	partialConfirm    float64             // how many confirmations are of a part
-	returns           float64             // how many orders that are confirmed are returned, in parts or whole
-	buyerLimit        allocator.Quantity  // units of a SKU for one buyer; 0: none
-	buyers            int                 // that have this limit
-	split             bool                // shard 0 sells alone at first
-	narrowWindows     bool                // pull windows start with one place, so that pulls queue up
-	setup             func(w *simulation) // places further orders
+	lines             int                 // the maximum per order
+	quantity          allocator.Quantity  // the maximum per line
+	arrivalSpread     time.Duration       // the period over which orders arrive
+	maxWait           time.Duration       // the longest long wait
+	timeout           time.Duration       // the time until an order's deadline
+	maxDelay          time.Duration       // the longest network hop or commit
+	loss              float64             // A message between shards is lost.
+	duplicateDelivery float64             // A delivery arrives twice.
+	elections         int                 // the number of leader changes
+	cancel            float64             // A served order is canceled.
+	useLevels         bool                // Views come from cached levels if those are fresh.
+	drop              float64             // A command that is in flight when its term ends is dropped.
+	resend            float64             // A duplicate of an order arrives later.
+	retry             float64             // An order is retried while it is in flight.
+	overtake          float64             // An order is retried, and the retry arrives first.
+	keyReuse          float64             // A different cart uses the same key.
+	confirm           float64             // A served order is confirmed, possibly after its expiry.
+	ttl               time.Duration       // If ttl is 0, reservations outlive the run.
+	restarts          int                 // the number of restarts from a snapshot and the log
+	demand            float64             // the highest demand that a shard reports, in units per second
+	restock           int                 // the number of restocks
+	adjust            int                 // the number of adjustments
+	pause             int                 // how often a SKU is paused and resumed
+	extend            float64             // A served order is extended, possibly after its expiry.
+	partialConfirm    float64             // A confirmation is partial.
+	returns           float64             // A confirmed order is returned in part or in full.
+	buyerLimit        allocator.Quantity  // the per-buyer limit, or 0 for no limit
+	buyers            int                 // the number of distinct buyers
+	split             bool                // Only shard 0 is active at first.
+	narrowWindows     bool                // Pull windows start with one slot, so that pulls queue up.
+	setup             func(w *simulation) // places additional orders
 
 	distribute bool // Anchors distribute the stock of SKUs that are likely to sell.
 }
 
-// simulation is a run.
+// simulation is the state of one run.
 type simulation struct {
 	t               testing.TB
 	plan            plan
@@ -76,57 +81,57 @@ type simulation struct {
 	seq             int
 	steps           int
 	shards          []*simShard
-	activeShards    int // so many of them have units, the first ones
+	activeShards    int // The active shards are those with the lowest IDs.
 	skus            []allocator.SKU
 	orders          []*order
-	openOrders      int // orders without an answer
-	returnedHistory map[allocator.SKU][]returnedSample
-	returned        map[allocator.SKU]allocator.Quantity // units that came back
-	initialStock    map[allocator.SKU]allocator.Quantity // at the beginning
-	transfers       map[allocator.SKU]int                // transfers
-	onHand          map[allocator.SKU]allocator.Quantity // what was put in, with corrections
-	policies        map[allocator.SKU]pauseState         // as their anchors have them
+	openOrders      int // orders without an outcome
+	returnedSamples map[allocator.SKU][]returnedSample
+	returned        map[allocator.SKU]allocator.Quantity // the total units that became available after the start
+	initialStock    map[allocator.SKU]allocator.Quantity
+	transfers       map[allocator.SKU]int                // the number of transfers
+	onHand          map[allocator.SKU]allocator.Quantity // the initial stock plus restocks and adjustments
+	policies        map[allocator.SKU]pauseState         // as of the SKU's anchor
 	counts          eventCounts
-	rates           []float64                  // what each shard says it is asked for
-	trace           []traceLine                // what happened
-	dead            map[allocator.ShardID]bool // shards that answer nobody
-	violation       string                     // the first broken rule
+	rates           []float64 // the demand that each shard reports
+	trace           []traceLine
+	dead            map[allocator.ShardID]bool // shards that never respond
+	violation       string                     // describes a violated invariant; empty if there is none
 }
 
-// returnedSample is how many units have come back since the beginning, at a time.
+// returnedSample records the total units of a SKU that had become available at a given time.
 type returnedSample struct {
 	at       time.Time
 	returned allocator.Quantity
 }
 
-// order is a request of a client.
+// order is one attempt of a client's request.
 type order struct {
 	number              int
 	home                *simShard
 	command             []byte
 	key                 allocator.Key
 	needs               []Need
-	waitUntil           time.Time // zero: it does not
+	waitUntil           time.Time // zero without a long wait
 	arrivedAt, deadline time.Time
-	took                time.Duration // until the answer
-	id                  ID            // at the desk
+	took                time.Duration // the time until the outcome
+	id                  ID            // the order's entry in scheduler
 	scheduler           *Desk
 	buyer               allocator.Buyer
-	reservation         allocator.ReservationID // what its key got; zero: nothing yet
-	confirmed           bool                    // and this was acknowledged
-	outcome             string                  // empty: none yet
-	isActiveAttempt     bool                    // it is the attempt of its key that is made
-	original            *order                  // of which this is a repetition; nil: of none
-	rival               *order                  // another cart under the same key; nil: there is none
-	task                *task                   // nil: it asks for a reservation
-	expected            expectedReservation     // its reservation, by what was applied
-	abandoned           bool                    // nobody waits for the answer any more
-	rejected            bool                    // its client was refused, and believes it
+	reservation         allocator.ReservationID // the reservation under the order's key; zero if there is none yet
+	confirmed           bool                    // The client has seen a successful confirmation.
+	outcome             string                  // empty while the order is open
+	isActiveAttempt     bool                    // This is the running attempt of its key.
+	original            *order                  // the first attempt if this is a retry, and otherwise nil
+	rival               *order                  // a different cart with the same key, or nil
+	task                *task                   // nil for a reservation
+	expected            expectedReservation     // the reservation according to the applied commands
+	abandoned           bool                    // The client no longer waits for this attempt.
+	rejected            bool                    // The client has received a rejection.
 	tries               int
-	cleared             bool // shard 0 has sent it on
+	cleared             bool // Shard 0 has redirected the order.
 }
 
-// event is something that happens later.
+// event is a scheduled step of the simulation.
 type event struct {
 	at   time.Time
 	seq  int
@@ -154,133 +159,143 @@ func (e *eventHeap) Pop() any {
 // simStart is when virtual time begins.
 var simStart = time.UnixMilli(1_000_000_000_000)
 
-// newSimulation makes a cluster with stock and orders on their way.
+// newSimulation creates a cluster with stock, and schedules its orders and faults.
 func newSimulation(t testing.TB, seed uint64, p plan) *simulation {
-	w := &simulation{
-		t: t, plan: p, rand: rand.New(rand.NewPCG(seed, 1)), now: simStart,
-		returnedHistory: map[allocator.SKU][]returnedSample{}, returned: map[allocator.SKU]allocator.Quantity{}, initialStock: map[allocator.SKU]allocator.Quantity{},
-		transfers: map[allocator.SKU]int{}, dead: map[allocator.ShardID]bool{},
-		onHand: map[allocator.SKU]allocator.Quantity{}, policies: map[allocator.SKU]pauseState{}, activeShards: p.shards,
+	sim := &simulation{
+		t:               t,
+		plan:            p,
+		rand:            rand.New(rand.NewPCG(seed, 1)),
+		now:             simStart,
+		returnedSamples: map[allocator.SKU][]returnedSample{},
+		returned:        map[allocator.SKU]allocator.Quantity{},
+		initialStock:    map[allocator.SKU]allocator.Quantity{},
+		transfers:       map[allocator.SKU]int{},
+		dead:            map[allocator.ShardID]bool{},
+		onHand:          map[allocator.SKU]allocator.Quantity{},
+		policies:        map[allocator.SKU]pauseState{},
+		activeShards:    p.shards,
 	}
 	if p.split {
-		w.activeShards = 1
+		sim.activeShards = 1
 	}
 	for i := range p.shards {
-		w.rates = append(w.rates, w.rand.Float64()*p.demand)
-		w.shards = append(w.shards, newSimShard(w, allocator.ShardID(i)))
+		sim.rates = append(sim.rates, sim.rand.Float64()*p.demand)
+		sim.shards = append(sim.shards, newSimShard(sim, allocator.ShardID(i)))
 	}
 	for i := range p.skus {
-		w.createSKU(allocator.SKU(fmt.Sprint("sku", i)))
+		sim.createSKU(allocator.SKU(fmt.Sprint("sku", i)))
 	}
 	for range p.orders {
-		w.addRandomOrder()
+		sim.addRandomOrder()
 	}
-	w.scheduleAdminTasks()
+	sim.scheduleAdminTasks()
 	if p.setup != nil {
-		p.setup(w)
+		p.setup(sim)
 	}
 	for range p.elections {
-		h := w.shards[w.rand.IntN(p.shards)]
-		w.after(w.randomDuration(p.arrivalSpread*2), h.label("leader changes"), func() { h.changeLeader() })
+		sh := sim.shards[sim.rand.IntN(p.shards)]
+		sim.after(sim.randomDuration(p.arrivalSpread*2), sh.label("leader changes"), func() { sh.changeLeader() })
 	}
 	if p.split {
-		w.after(w.randomDuration(p.arrivalSpread*2), func() string { return "the cluster is split" }, w.split)
+		sim.after(sim.randomDuration(p.arrivalSpread*2), func() string { return "the cluster is split" }, sim.split)
 	}
 	for range p.restarts {
-		h := w.shards[w.rand.IntN(p.shards)]
-		w.after(w.randomDuration(p.arrivalSpread*2), h.label("is restarted"), func() { h.restart() })
+		sh := sim.shards[sim.rand.IntN(p.shards)]
+		sim.after(sim.randomDuration(p.arrivalSpread*2), sh.label("is restarted"), func() { sh.restart() })
 	}
-	for _, h := range w.shards {
-		w.after(w.randomDuration(p.arrivalSpread*2), h.label("returns small stocks, as older releases do"), h.returnSmallStocks)
+	for _, sh := range sim.shards {
+		sim.after(sim.randomDuration(p.arrivalSpread*2), sh.label("returns small stocks, as older releases do"), sh.returnSmallStocks)
 		if p.useLevels {
-			w.after(w.randomDuration(levelInterval), h.label("tells levels"), func() { h.publishLevels() })
+			sim.after(sim.randomDuration(levelInterval), sh.label("publishes its levels"), func() { sh.publishLevels() })
 		}
 		if p.ttl > 0 {
-			w.after(w.randomDuration(tickInterval), h.label("ticks"), func() { h.tick() })
+			sim.after(sim.randomDuration(tickInterval), sh.label("ticks"), func() { sh.tick() })
 		}
 	}
-	return w
+	return sim
 }
 
-// createSKU creates a SKU and lays its units where the plan wants them.
-func (w *simulation) createSKU(sku allocator.SKU) {
-	w.skus = append(w.skus, sku)
-	anchor := w.anchor(sku)
-	parts := make([]allocator.Quantity, w.activeShards)
+// createSKU creates a SKU, and transfers its units to the shards according to the plan.
+func (sim *simulation) createSKU(sku allocator.SKU) {
+	sim.skus = append(sim.skus, sku)
+	anchor := sim.anchor(sku)
+	parts := make([]allocator.Quantity, sim.activeShards)
 	var all allocator.Quantity
 	for i := range parts {
-		parts[i] = w.plan.stock(w.rand)
+		parts[i] = sim.plan.stock(sim.rand)
 		all += parts[i]
 	}
 	key := allocator.Key{9}
 	copy(key[1:], sku)
 	anchor.mustApply(&allocator.PutSKU{
 		Key: key, SKU: sku, HasOnHand: true, OnHand: all,
-		Policy: allocator.Policy{DefaultTTL: allocator.Millis(w.plan.ttl.Milliseconds()), MaxPerBuyer: w.plan.buyerLimit},
+		Policy: allocator.Policy{DefaultTTL: allocator.Millis(sim.plan.ttl.Milliseconds()), MaxPerBuyer: sim.plan.buyerLimit},
 	})
-	w.onHand[sku], w.policies[sku] = all, pauseState{version: 1}
-	for i, h := range w.shards[:w.activeShards] {
-		if h == anchor {
+	sim.onHand[sku], sim.policies[sku] = all, pauseState{version: 1}
+	for i, sh := range sim.shards[:sim.activeShards] {
+		if sh == anchor {
 			continue
 		}
-		anchor.mustApply(&allocator.TransferOut{SKU: sku, To: h.shard, Quantity: parts[i], Open: w.rand.IntN(4) > 0})
-		if messages, first := anchor.state.Outbox(h.shard, 0, 1); first > 0 {
-			h.mustApply(&allocator.TransferIn{From: anchor.shard, First: first, Messages: messages})
-			anchor.mustApply(&allocator.TransferAck{To: h.shard, Through: first})
+		anchor.mustApply(&allocator.TransferOut{SKU: sku, To: sh.shard, Quantity: parts[i], Open: sim.rand.IntN(4) > 0})
+		if messages, first := anchor.state.Outbox(sh.shard, 0, 1); first > 0 {
+			sh.mustApply(&allocator.TransferIn{From: anchor.shard, First: first, Messages: messages})
+			anchor.mustApply(&allocator.TransferAck{To: sh.shard, Through: first})
 		}
 	}
-	w.returnedHistory[sku] = []returnedSample{{at: w.now}}
-	w.initialStock[sku] = w.clusterUnits(sku)
-	w.transfers[sku] = 0
+	sim.returnedSamples[sku] = []returnedSample{{at: sim.now}}
+	sim.initialStock[sku] = sim.clusterUnits(sku)
+	sim.transfers[sku] = 0
 }
 
-// addRandomOrder has a client ask a random home for something, and perhaps for something else under the same key.
-func (w *simulation) addRandomOrder() {
-	o := &order{number: len(w.orders) + 1, home: w.shards[w.rand.IntN(w.plan.shards)]}
-	delay := w.randomDuration(w.plan.arrivalSpread)
-	w.placeOrder(o, w.drawCart(), delay)
-	if w.plan.keyReuse > 0 && w.rand.Float64() < w.plan.keyReuse {
+// addRandomOrder schedules an order at a random home shard, and possibly a different cart with the same key.
+func (sim *simulation) addRandomOrder() {
+	o := &order{number: len(sim.orders) + 1, home: sim.shards[sim.rand.IntN(sim.plan.shards)]}
+	delay := sim.randomDuration(sim.plan.arrivalSpread)
+	sim.placeOrder(o, sim.drawCart(), delay)
+	if sim.plan.keyReuse > 0 && sim.rand.Float64() < sim.plan.keyReuse {
 		o.rival = &order{number: o.number + 1, home: o.home, rival: o}
-		w.placeOrder(o.rival, w.drawCart(), delay+w.randomDuration(maxRetryDelay))
+		sim.placeOrder(o.rival, sim.drawCart(), delay+sim.randomDuration(maxRetryDelay))
 	}
 }
 
-// drawCart draws what a client asks for.
-func (w *simulation) drawCart() (lines []allocator.Line) {
-	chosen := w.rand.Perm(w.plan.skus)[:1+w.rand.IntN(w.plan.lines)]
-	for i, sku := range w.skus { // sorted
+// drawCart draws the lines of an order.
+func (sim *simulation) drawCart() (lines []allocator.Line) {
+	chosen := sim.rand.Perm(sim.plan.skus)[:1+sim.rand.IntN(sim.plan.lines)]
+	for i, sku := range sim.skus { // sorted
 		for _, c := range chosen {
 			if i == c {
-				lines = append(lines, allocator.Line{SKU: sku, Quantity: 1 + allocator.Quantity(w.rand.Int64N(int64(w.plan.quantity)))})
+				lines = append(lines, allocator.Line{SKU: sku, Quantity: 1 + allocator.Quantity(sim.rand.Int64N(int64(sim.plan.quantity)))})
 			}
 		}
 	}
 	return lines
 }
 
-// placeOrder has an order come in.
-func (w *simulation) placeOrder(o *order, lines []allocator.Line, delay time.Duration) {
+// placeOrder schedules the arrival of an order.
+func (sim *simulation) placeOrder(o *order, lines []allocator.Line, delay time.Duration) {
 	for _, l := range lines {
 		o.needs = append(o.needs, Need{l.SKU, l.Quantity})
 	}
 	if o.rival != nil {
 		o.key, o.buyer = o.rival.key, o.rival.buyer
 	} else {
-		o.key = allocator.KeyAt(o.keyOf(reserveKeyKind), o.home.shard, w.plan.shards)
-		if w.plan.buyerLimit > 0 {
-			o.buyer[0] = byte(w.rand.IntN(w.plan.buyers + 1)) // 0: it has none
+		o.key = allocator.KeyAt(o.keyOf(reserveKeyKind), o.home.shard, sim.plan.shards)
+		if sim.plan.buyerLimit > 0 {
+			o.buyer[0] = byte(sim.rand.IntN(sim.plan.buyers + 1)) // 0 means no buyer.
 		}
 	}
 	cmd := &allocator.Reserve{Key: o.key, Body: allocator.Fingerprint(o.number), Buyer: o.buyer, Lines: lines}
 	o.command = cmd.AppendTo(nil)
-	w.orders = append(w.orders, o)
-	w.openOrders++
-	w.after(delay, o.label("comes in"), func() {
-		o.home, o.arrivedAt, o.deadline = w.route(o), w.now, w.now.Add(w.plan.timeout)
-		if w.plan.maxWait > 0 && w.rand.IntN(2) == 0 {
-			o.waitUntil = w.now.Add(w.randomDuration(w.plan.maxWait))
+	sim.orders = append(sim.orders, o)
+	sim.openOrders++
+	sim.after(delay, o.label("arrives"), func() {
+		o.home = sim.route(o)
+		o.arrivedAt = sim.now
+		o.deadline = sim.now.Add(sim.plan.timeout)
+		if sim.plan.maxWait > 0 && sim.rand.IntN(2) == 0 {
+			o.waitUntil = sim.now.Add(sim.randomDuration(sim.plan.maxWait))
 		}
-		if w.plan.overtake > 0 && w.rand.Float64() < w.plan.overtake {
+		if sim.plan.overtake > 0 && sim.rand.Float64() < sim.plan.overtake {
 			o.deliverAfterRetry()
 			return
 		}
@@ -289,14 +304,14 @@ func (w *simulation) placeOrder(o *order, lines []allocator.Line, delay time.Dur
 	o.scheduleRetries(delay)
 }
 
-// scheduleRetries has an order that comes in then be sent again, and arrive again, perhaps.
+// scheduleRetries randomly schedules a retry and a duplicate of an order that arrives after delay.
 func (o *order) scheduleRetries(delay time.Duration) {
-	w := o.home.w
-	if w.plan.retry > 0 && w.rand.Float64() < w.plan.retry {
-		w.after(delay+w.randomDuration(maxRetryDelay), o.label("is sent again"), o.retryInFlight)
+	sim := o.home.sim
+	if sim.plan.retry > 0 && sim.rand.Float64() < sim.plan.retry {
+		sim.after(delay+sim.randomDuration(maxRetryDelay), o.label("is retried"), o.retryInFlight)
 	}
-	if w.rand.Float64() < w.plan.resend {
-		w.after(delay+w.randomDuration(maxDuplicateDelay), o.label("arrives once more"), o.deliverDuplicate)
+	if sim.rand.Float64() < sim.plan.resend {
+		sim.after(delay+sim.randomDuration(maxDuplicateDelay), o.label("arrives as a duplicate"), o.deliverDuplicate)
 	}
 }
 
@@ -305,173 +320,182 @@ func (o *order) label(what string) func() string {
 	return func() string { return fmt.Sprintf("order %d %v at shard %d %s", o.number, o.needs, at, what) }
 }
 
-// randomDuration draws a duration.
-func (w *simulation) randomDuration(d time.Duration) time.Duration {
+// randomDuration draws a duration below d.
+func (sim *simulation) randomDuration(d time.Duration) time.Duration {
 	if d <= 0 {
 		return 0
 	}
-	return time.Duration(w.rand.Int64N(int64(d)))
+	return time.Duration(sim.rand.Int64N(int64(d)))
 }
 
-// drawLatency draws how long a hop or a commit takes.
-func (w *simulation) drawLatency() time.Duration {
-	return 100*time.Microsecond + w.randomDuration(w.plan.maxDelay)
+// drawLatency draws the duration of a network hop or a commit.
+func (sim *simulation) drawLatency() time.Duration {
+	return 100*time.Microsecond + sim.randomDuration(sim.plan.maxDelay)
 }
 
-// drawLoss draws whether a message is lost.
-func (w *simulation) drawLoss() bool { return w.plan.loss > 0 && w.rand.Float64() < w.plan.loss }
-
-// after has something happen later.
-func (w *simulation) after(d time.Duration, name func() string, run func()) {
-	w.seq++
-	heap.Push(&w.events, event{w.now.Add(d), w.seq, name, run})
+// drawLoss randomly decides whether a message is lost.
+func (sim *simulation) drawLoss() bool {
+	return sim.plan.loss > 0 && sim.rand.Float64() < sim.plan.loss
 }
 
-// traceLine is one of a script. What it says is only put together when a run fails.
+// after schedules run as an event. name describes the event in the trace.
+func (sim *simulation) after(d time.Duration, name func() string, run func()) {
+	sim.seq++
+	heap.Push(&sim.events, event{sim.now.Add(d), sim.seq, name, run})
+}
+
+// traceLine is one line of a run's trace. Its text is only built if the run fails.
 type traceLine struct {
 	at       time.Time
 	describe func() string
 }
 
-// addTrace adds a line to the script.
-func (w *simulation) addTrace(what func() string) { w.trace = append(w.trace, traceLine{w.now, what}) }
+// addTrace adds a line to the trace.
+func (sim *simulation) addTrace(what func() string) {
+	sim.trace = append(sim.trace, traceLine{sim.now, what})
+}
 
-// maxSteps is far beyond what any plan needs: more is a livelock.
+// maxSteps is far more than any plan needs, so exceeding it indicates a livelock.
 const maxSteps = 300_000
 
-// run lets everything happen until all orders are answered and nothing is in
-// transit; it returns what went wrong.
-func (w *simulation) run() error {
-	return w.runUntil(func() bool { return w.openOrders == 0 && !w.hasTransit() })
+// run processes events until all orders have an outcome and nothing is in transit. It returns the first failure.
+func (sim *simulation) run() error {
+	return sim.runUntil(func() bool { return sim.openOrders == 0 && !sim.hasTransit() })
 }
 
-// runFor goes on for a while, and until everything is answered again.
-func (w *simulation) runFor(d time.Duration) error {
-	end := w.now.Add(d)
-	return w.runUntil(func() bool { return !w.now.Before(end) && w.openOrders == 0 && !w.hasTransit() })
+// runFor processes events for a while, and then until all orders have an outcome again.
+func (sim *simulation) runFor(d time.Duration) error {
+	end := sim.now.Add(d)
+	return sim.runUntil(func() bool { return !sim.now.Before(end) && sim.openOrders == 0 && !sim.hasTransit() })
 }
 
-// runUntil lets things happen until it is over. A panic of the code under test, or a state
-// machine that stops, is a failure with a script like any other.
-func (w *simulation) runUntil(done func() bool) (err error) {
+// runUntil processes events until done returns true. A panic in the code under test, or an error of a ledger, is
+// returned with the trace like any other failure.
+func (sim *simulation) runUntil(done func() bool) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = w.failure("%v\n%s", p, debug.Stack())
+			err = sim.failure("%v\n%s", p, debug.Stack())
 		}
 	}()
 	for !done() {
-		if len(w.events) == 0 && w.openOrders == 0 && !w.hasTransit() {
-			return nil // no fault is to come any more, and no hold ends
+		if len(sim.events) == 0 && sim.openOrders == 0 && !sim.hasTransit() {
+			return nil // No faults or expiries remain.
 		}
-		if len(w.events) == 0 {
-			return w.failure("%d orders are not answered, and nothing happens any more", w.openOrders)
+		if len(sim.events) == 0 {
+			return sim.failure("%d orders are open and no events remain, want an outcome for each", sim.openOrders)
 		}
-		if w.steps++; w.steps > maxSteps {
-			return w.failure("no end after %d steps, %d orders are not answered", w.steps, w.openOrders)
+		sim.steps++
+		if sim.steps > maxSteps {
+			return sim.failure("after %d steps, %d orders are still open, want the run to end", sim.steps, sim.openOrders)
 		}
-		e := heap.Pop(&w.events).(event)
-		w.now = e.at
-		w.addTrace(e.name)
+		e := heap.Pop(&sim.events).(event)
+		sim.now = e.at
+		sim.addTrace(e.name)
 		e.run()
-		if err := w.checkInvariants(); err != nil {
+		if err := sim.checkInvariants(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkInvariants looks for units that were lost or made, and for holds and sales that are
-// not those that were applied.
-func (w *simulation) checkInvariants() error {
-	for _, h := range w.shards {
-		if len(h.touched) > 0 {
-			w.checkReservedUnits(h)
+// checkInvariants checks that no unit was lost or created, and that the reserved and committed units match the
+// applied commands.
+func (sim *simulation) checkInvariants() error {
+	for _, sh := range sim.shards {
+		if len(sh.touched) > 0 {
+			sim.checkReservedUnits(sh)
 		}
-		for sku := range h.touched {
-			cut := make(allocator.Cut, w.activeShards)
-			for i, o := range w.shards[:w.activeShards] {
+		for sku := range sh.touched {
+			cut := make(allocator.Cut, sim.activeShards)
+			for i, o := range sim.shards[:sim.activeShards] {
 				cut[i] = o.state.Bucket(sku)
 			}
 			b := cut.Balance()
 			if !b.Balanced {
-				return w.failure("%s is not balanced: %v", sku, b.Problems)
+				return sim.failure("%s is not balanced: %v", sku, b.Problems)
 			}
-			if b.Stocked != w.onHand[sku] {
-				return w.failure("%d units of %s were put in, and the states have %d", w.onHand[sku], sku, b.Stocked)
+			if b.Stocked != sim.onHand[sku] {
+				return sim.failure("expected a stock of %d units of %s, but the ledgers have %d", sim.onHand[sku], sku, b.Stocked)
 			}
-			delete(h.touched, sku)
-			w.returnedHistory[sku] = append(w.returnedHistory[sku], returnedSample{w.now, w.returned[sku]})
+			delete(sh.touched, sku)
+			sim.returnedSamples[sku] = append(sim.returnedSamples[sku], returnedSample{sim.now, sim.returned[sku]})
 		}
 	}
-	if w.violation != "" {
-		return w.failure("%s", w.violation)
+	if sim.violation != "" {
+		return sim.failure("%s", sim.violation)
 	}
 	return nil
 }
 
-// continuouslyAvailable is how many units of a SKU were for sale or on their way all the time
-// since the order needed a verdict, or within MaxPictureAge if that is longer.
-// Those that came back meanwhile don't count: another may have been sold before,
-// so that no picture has both.
-func (w *simulation) continuouslyAvailable(sku allocator.SKU, o *order) allocator.Quantity {
+// continuouslyAvailable returns how many units of a SKU were available or in transit during the whole time since an
+// order needed a decision, or during MaxViewAgeToReject if that is longer. Units that became available during this
+// time do not count. Another unit may have been sold before, so that no view contains both.
+func (sim *simulation) continuouslyAvailable(sku allocator.SKU, o *order) allocator.Quantity {
 	since := o.arrivedAt
 	if o.waitUntil.After(since) {
 		since = o.waitUntil
 	}
-	window := max(w.now.Sub(since), MaxPictureAge)
-	sums := w.returnedHistory[sku]
+	window := max(sim.now.Sub(since), MaxPictureAge)
+	sums := sim.returnedSamples[sku]
 	at := len(sums) - 1
-	for at > 0 && w.now.Sub(sums[at].at) <= window {
+	for at > 0 && sim.now.Sub(sums[at].at) <= window {
 		at--
 	}
-	return w.clusterUnits(sku) - (w.returned[sku] - sums[at].returned)
+	return sim.clusterUnits(sku) - (sim.returned[sku] - sums[at].returned)
 }
 
-// clusterUnits is what there is of a SKU for sale or on its way.
-func (w *simulation) clusterUnits(sku allocator.SKU) allocator.Quantity {
-	cut := make(allocator.Cut, w.activeShards)
-	for i, o := range w.shards[:w.activeShards] {
+// clusterUnits returns the units of a SKU that are available or in transit.
+func (sim *simulation) clusterUnits(sku allocator.SKU) allocator.Quantity {
+	cut := make(allocator.Cut, sim.activeShards)
+	for i, o := range sim.shards[:sim.activeShards] {
 		cut[i] = o.state.Level(sku)
 	}
 	return cut.Units()
 }
 
-func (w *simulation) hasTransit() bool {
-	for _, h := range w.shards {
-		if h.state.Stats().OutboxLen > 0 {
+func (sim *simulation) hasTransit() bool {
+	for _, sh := range sim.shards {
+		if sh.state.Stats().OutboxLen > 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// failure ends a run with its script.
-func (w *simulation) failure(format string, args ...any) error {
+// failure returns an error with a message and the end of the trace.
+func (sim *simulation) failure(format string, args ...any) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, format+"\n", args...)
-	for _, l := range w.trace[max(0, len(w.trace)-maxTraceLines):] {
+	for _, l := range sim.trace[max(0, len(sim.trace)-maxTraceLines):] {
 		fmt.Fprintf(&b, "%9.3f ms  %s\n", float64(l.at.Sub(simStart).Microseconds())/1000, l.describe())
 	}
 	return errors.New(b.String())
 }
 
-// maxTraceLines bounds what is printed of a script: its end.
+// maxTraceLines limits the lines of a trace that a failure prints.
 const maxTraceLines = 2000
 
-// simulate runs a plan with many seeds.
-func simulate(t *testing.T, seeds int, p func(r *rand.Rand) plan, after func(w *simulation) error) {
+// simulate runs random plans with many seeds, and calls after to check the final state of each. If testseed.Env is
+// set, it runs only that seed.
+func simulate(t *testing.T, seeds int, p func(r *rand.Rand) plan, after func(sim *simulation) error) {
 	t.Helper()
 	if testing.Short() {
 		seeds /= 5
 	}
-	for seed := range uint64(seeds) {
-		w := newSimulation(t, seed, p(rand.New(rand.NewPCG(seed, 2))))
-		err := w.run()
+	first := uint64(0)
+	if fixed, ok := testseed.FromEnv(t); ok {
+		first, seeds = fixed, 1
+	}
+	for i := range uint64(seeds) {
+		seed := first + i
+		sim := newSimulation(t, seed, p(rand.New(rand.NewPCG(seed, 2))))
+		err := sim.run()
 		if err == nil {
-			err = after(w)
+			err = after(sim)
 		}
 		if err != nil {
-			t.Fatalf("seed %d, %+v: %v", seed, w.plan, err)
+			t.Fatalf("the run with %s=%d and the plan %+v failed: %v", testseed.Env, seed, sim.plan, err)
 		}
 	}
 }

@@ -9,127 +9,128 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// What the log of a simulated shard adds to its desk: log time and what it
-// expires, commands of which nobody knows whether they are in it, and replicas
-// that come from a snapshot and what follows it.
+// This file simulates a shard's log. It covers log time and expiry, commands with an unknown outcome, retries and
+// duplicates, and replicas that restart from a snapshot and the log.
 
 const (
-	tickInterval      = 5 * time.Millisecond   // how often a leader looks what is due
-	maxOvertakeDelay  = 100 * time.Millisecond // by how much, at most
-	maxDuplicateDelay = 200 * time.Millisecond // of a request that the network repeats
-	maxRetryDelay     = 30 * time.Millisecond  // of a request whose connection breaks
+	tickInterval      = 5 * time.Millisecond   // how often a leader proposes an empty entry
+	maxOvertakeDelay  = 100 * time.Millisecond // how long an overtaken attempt is delayed
+	maxDuplicateDelay = 200 * time.Millisecond // until a duplicate from the network arrives
+	maxRetryDelay     = 30 * time.Millisecond  // until a client retries after a broken connection
 )
 
-// replicaLog is a snapshot and the log after it.
+// replicaLog is a snapshot and the log entries after it.
 type replicaLog struct {
-	snapshot     []byte // empty: none was taken yet
-	activeShards int    // as many shards, then
+	snapshot     []byte // empty before the first snapshot
+	activeShards int    // at the time of the snapshot
 	entries      []logEntry
 }
 
-// logEntry is a stamp, a command, or a split.
+// logEntry is a timestamp, a command or a cluster split.
 type logEntry struct {
 	stamp        allocator.Millis
 	command      []byte
 	activeShards int
 }
 
-func (j *replicaLog) add(command []byte) {
-	j.entries = append(j.entries, logEntry{command: bytes.Clone(command)})
+func (l *replicaLog) add(command []byte) {
+	l.entries = append(l.entries, logEntry{command: bytes.Clone(command)})
 }
 
-// beginEntry stamps the next entry, which expires what is due. It tells what there is then.
-func (h *simShard) beginEntry() []skuState {
-	stamp, before := h.logTime(), h.skuStates()
-	h.log.entries = append(h.log.entries, logEntry{stamp: stamp})
-	if err := h.state.Begin(stamp); err != nil {
+// beginEntry applies the timestamp of the next log entry, which expires the reservations that are due. It returns
+// the state of each SKU afterwards.
+func (sh *simShard) beginEntry() []skuState {
+	stamp, before := sh.logTime(), sh.skuStates()
+	sh.log.entries = append(sh.log.entries, logEntry{stamp: stamp})
+	if err := sh.state.Begin(stamp); err != nil {
 		panic(err)
 	}
-	after := h.skuStates()
-	h.countReturnedUnits(before, after)
+	after := sh.skuStates()
+	sh.countReturnedUnits(before, after)
 	return after
 }
 
-// tick is an entry without a command.
-func (h *simShard) tick() {
-	h.beginEntry()
-	for _, sku := range h.w.skus {
-		h.touched[sku] = true
+// tick applies a log entry without a command, and schedules the next one.
+func (sh *simShard) tick() {
+	sh.beginEntry()
+	for _, sku := range sh.sim.skus {
+		sh.touched[sku] = true
 	}
-	h.scheduler.Applied(h.state.LevelMark)
-	h.scheduleStep()
-	h.w.after(tickInterval, h.label("ticks"), h.tick)
+	sh.scheduler.Applied(sh.state.LevelMark)
+	sh.scheduleStep()
+	sh.sim.after(tickInterval, sh.label("ticks"), sh.tick)
 }
 
-// skuState is what there is of one SKU here.
+// skuState summarizes one SKU's bucket in a shard.
 type skuState struct {
-	available, taken allocator.Quantity // taken: held or sold
+	available, taken allocator.Quantity // taken counts reserved and committed units.
 	paused           bool
 }
 
-// skuStates is what there is here, of each SKU.
-func (h *simShard) skuStates() []skuState {
-	all := make([]skuState, len(h.w.skus))
-	for i, sku := range h.w.skus {
-		b := h.state.Level(sku)
+// skuStates returns the state of each SKU in this shard.
+func (sh *simShard) skuStates() []skuState {
+	all := make([]skuState, len(sh.sim.skus))
+	for i, sku := range sh.sim.skus {
+		b := sh.state.Level(sku)
 		all[i] = skuState{b.Available, b.Reserved + b.Committed, b.Policy.Paused}
 	}
 	return all
 }
 
-// countReturnedUnits counts units that were not for sale before. It is done when they are, not when
-// somebody is told: a report of a later moment has them.
-func (h *simShard) countReturnedUnits(before, after []skuState) {
-	for i, sku := range h.w.skus {
-		h.w.returned[sku] += max(0, after[i].available-before[i].available)
+// countReturnedUnits counts the units that have become available. It runs when the command is applied, not when the
+// client gets the response, because any later report includes those units.
+func (sh *simShard) countReturnedUnits(before, after []skuState) {
+	for i, sku := range sh.sim.skus {
+		sh.sim.returned[sku] += max(0, after[i].available-before[i].available)
 	}
 }
 
-// drawDroppedCommand draws whether a command that was proposed in an earlier term never gets into the log.
-func (h *simShard) drawDroppedCommand(term *Desk) bool {
-	dropped := term != h.scheduler && h.w.rand.Float64() < h.w.plan.drop
+// drawDroppedCommand randomly decides whether a command from an earlier term never reaches the log. term is the
+// scheduler of the term that proposed the command.
+func (sh *simShard) drawDroppedCommand(term *Desk) bool {
+	dropped := term != sh.scheduler && sh.sim.rand.Float64() < sh.sim.plan.drop
 	if dropped {
-		h.w.counts.drops++
+		sh.sim.counts.drops++
 	}
 	return dropped
 }
 
-// restart replaces the replica by one that is made from a snapshot, which may be of
-// now, and the log. It must be the same. Its leader is a new one.
-func (h *simShard) restart() {
-	if h.w.rand.IntN(2) == 0 {
-		h.snapshot()
+// restart rebuilds the replica from a snapshot and the log, checks that its state is the same, and starts a new
+// term. In half of the cases, it takes a new snapshot first.
+func (sh *simShard) restart() {
+	if sh.sim.rand.IntN(2) == 0 {
+		sh.snapshot()
 	}
-	before, replica := h.state, h.replay()
+	before, replica := sh.state, sh.replay()
 	if replica.Hash() != before.Hash() || replica.Applied() != before.Applied() || replica.Now() != before.Now() {
-		h.w.violation = "a replica from a snapshot and the log differs"
+		sh.sim.violation = "the replica that was rebuilt from a snapshot and the log differs from the original"
 	}
 	if err := replica.CheckInvariants(); err != nil {
-		h.w.violation = err.Error()
+		sh.sim.violation = err.Error()
 	}
-	h.state = replica
-	h.w.counts.restarts++
-	h.changeLeader()
+	sh.state = replica
+	sh.sim.counts.restarts++
+	sh.changeLeader()
 }
 
-func (h *simShard) snapshot() {
+func (sh *simShard) snapshot() {
 	var b bytes.Buffer
-	if _, err := h.state.Freeze().WriteTo(&b); err != nil {
+	if _, err := sh.state.Freeze().WriteTo(&b); err != nil {
 		panic(err)
 	}
-	h.log = replicaLog{snapshot: b.Bytes(), activeShards: h.w.activeShards}
+	sh.log = replicaLog{snapshot: b.Bytes(), activeShards: sh.sim.activeShards}
 }
 
-// replay makes a replica from the journal.
-func (h *simShard) replay() *ledger.State {
-	st, err := ledger.New(h.state.Config())
-	if len(h.log.snapshot) > 0 {
-		st, err = ledger.Restore(bytes.NewReader(h.log.snapshot))
-		if h.shard == 0 {
-			st.Split(h.log.activeShards)
+// replay builds a replica from the snapshot and the log.
+func (sh *simShard) replay() *ledger.State {
+	st, err := ledger.New(sh.state.Config())
+	if len(sh.log.snapshot) > 0 {
+		st, err = ledger.Restore(bytes.NewReader(sh.log.snapshot))
+		if sh.shard == 0 {
+			st.Split(sh.log.activeShards)
 		}
 	}
-	for _, e := range h.log.entries {
+	for _, e := range sh.log.entries {
 		switch {
 		case err != nil:
 			panic(err)
@@ -147,32 +148,32 @@ func (h *simShard) replay() *ledger.State {
 	return st
 }
 
-// recordApplied notes what an order's key got in the log: always the same reservation. A task
-// keeps its own book.
+// recordApplied records a result from the log for an order. A key must always get the same reservation. A task
+// checks its own results.
 func (o *order) recordApplied(r allocator.Result) {
-	b, w := o.firstAttempt(), o.home.w
+	b, sim := o.firstAttempt(), o.home.sim
 	switch {
 	case o.task != nil:
 		acted := o.task.tookEffect
 		o.task.onApplied(r)
 		if !acted && o.task.tookEffect && b.rejected {
-			w.violation = o.label("was done, and its client was refused")()
+			sim.violation = o.label("took effect after its client got a rejection")()
 		}
 		return
 	case r.Code != allocator.CodeOK:
 		return
 	case b.reservation == (allocator.ReservationID{}):
 		if b.rejected {
-			w.violation = o.label("has a reservation, and its client was refused")()
+			sim.violation = o.label("got a reservation after its client got a rejection")()
 		}
 		b.recordReservation(r)
 	case b.reservation != r.Reservation.ID:
-		w.violation = o.label("got a second reservation")()
+		sim.violation = o.label("got a second reservation")()
 	}
 	b.reservation = r.Reservation.ID
 }
 
-// firstAttempt is the order as it first came.
+// firstAttempt returns the original order of a retry, or the order itself.
 func (o *order) firstAttempt() *order {
 	if o.original != nil {
 		return o.original
@@ -180,38 +181,49 @@ func (o *order) firstAttempt() *order {
 	return o
 }
 
-// retryInFlight has the client ask again while the order is under way: the connection broke,
-// or its time is over while its command is in the log, and nobody knows what becomes
-// of it. From now on the first attempt's answer goes nowhere.
+// retryInFlight makes the client retry while the order is in progress, as after a broken connection or a timeout.
+// The client no longer receives the response to the first attempt.
 func (o *order) retryInFlight() {
-	if o.outcome != "" || o.rejected { // its client knows
+	if o.outcome != "" || o.rejected { // The client already knows the outcome.
 		return
 	}
-	w := o.home.w
-	w.counts.retries++
+	sim := o.home.sim
+	sim.counts.retries++
 	o.abandoned = true
 	at := o.home
 	if o.task == nil {
-		at = w.route(o)
+		at = sim.route(o)
 	}
-	again := &order{number: o.number, home: at, command: o.command, key: o.key, needs: o.needs, waitUntil: o.waitUntil, arrivedAt: o.arrivedAt, deadline: o.deadline, buyer: o.buyer, task: o.task, original: o.firstAttempt(), rival: o.rival}
-	w.orders = append(w.orders, again)
-	w.openOrders++
+	again := &order{
+		number:    o.number,
+		home:      at,
+		command:   o.command,
+		key:       o.key,
+		needs:     o.needs,
+		waitUntil: o.waitUntil,
+		arrivedAt: o.arrivedAt,
+		deadline:  o.deadline,
+		buyer:     o.buyer,
+		task:      o.task,
+		original:  o.firstAttempt(),
+		rival:     o.rival,
+	}
+	sim.orders = append(sim.orders, again)
+	sim.openOrders++
 	at.receive(again)
 }
 
-// deliverAfterRetry has the client send the order again, because the connection broke, and that
-// attempt arrive first. Who leads when the first one arrives is another one, maybe; then
-// it is not sent on, because nobody waits for it.
+// deliverAfterRetry delays an order so that the client's retry arrives first. If the leader has changed by the time
+// the first attempt arrives, that attempt is not forwarded, because no client waits for it.
 func (o *order) deliverAfterRetry() {
-	w, term := o.home.w, o.home.scheduler
-	way := w.randomDuration(maxOvertakeDelay)
-	w.after(w.randomDuration(way), o.label("is sent again"), o.retryInFlight)
-	w.after(way, o.label("is overtaken"), func() {
+	sim, term := o.home.sim, o.home.scheduler
+	way := sim.randomDuration(maxOvertakeDelay)
+	sim.after(sim.randomDuration(way), o.label("is retried"), o.retryInFlight)
+	sim.after(way, o.label("is overtaken"), func() {
 		switch {
 		case o.home.scheduler != term:
 			o.retry()
-		case !w.now.Before(o.deadline):
+		case !sim.now.Before(o.deadline):
 			o.end("late")
 		default:
 			o.home.receive(o)
@@ -219,54 +231,54 @@ func (o *order) deliverAfterRetry() {
 	})
 }
 
-// deliverDuplicate has an order's request arrive once more, whatever became of it.
+// deliverDuplicate applies an order's request once more, regardless of its earlier outcome.
 func (o *order) deliverDuplicate() {
-	w := o.home.w
-	w.counts.duplicates++
+	sim := o.home.sim
+	sim.counts.duplicates++
 	if o.task == nil {
-		o.applyAtHome(w.route(o), false)
+		o.applyAtHome(sim.route(o), false)
 		return
 	}
 	o.recordApplied(o.home.apply(o.command))
 	o.home.scheduleStep()
 }
 
-// checkReservations reports whether everything that was promised is in the states, and nothing
-// else: one reservation for each key, confirmed ones confirmed, none ended early.
-func checkReservations(w *simulation) error {
+// checkReservations checks that the ledgers contain exactly the expected reservations. Each key has one
+// reservation, each acknowledged confirmation is confirmed, and no reservation expired early.
+func checkReservations(sim *simulation) error {
 	want := map[allocator.SKU]allocator.Quantity{}
-	for _, o := range w.orders {
+	for _, o := range sim.orders {
 		if o.reservation == (allocator.ReservationID{}) {
 			continue
 		}
-		w.counts.reservations++
+		sim.counts.reservations++
 		state := o.reservationShard().state
 		r, found := state.Reservation(o.reservation)
 		switch {
 		case !found:
-			return w.failure("order %d: its reservation is gone", o.number)
+			return sim.failure("the reservation of order %d is missing", o.number)
 		case o.confirmed && r.Status != allocator.StatusConfirmed:
-			return w.failure("order %d was confirmed, and is %v", o.number, r.Status)
+			return sim.failure("order %d is %v, want confirmed", o.number, r.Status)
 		case r.Status != o.expected.status(state.Now()) || !slices.Equal(r.Lines, o.expected.lines) || r.Expires != o.expected.expires:
-			return w.failure("order %d is %+v, by what was applied %+v", o.number, r, o.expected)
+			return sim.failure("order %d is %+v, want %+v", o.number, r, o.expected)
 		case r.Status == allocator.StatusExpired && r.Ended < r.Expires:
-			return w.failure("order %d ended at %d, before its time, %d", o.number, r.Ended, r.Expires)
+			return sim.failure("order %d ended at %d, want no earlier than its expiry at %d", o.number, r.Ended, r.Expires)
 		case r.Status == allocator.StatusExpired:
-			w.counts.expiries++
+			sim.counts.expiries++
 		case r.Status == allocator.StatusReserved || r.Status == allocator.StatusConfirmed:
 			for _, l := range r.Lines {
 				want[l.SKU] += l.Quantity
 			}
 		}
 	}
-	for _, sku := range w.skus {
+	for _, sku := range sim.skus {
 		var have allocator.Quantity
-		for _, h := range w.shards {
-			b := h.state.Bucket(sku)
+		for _, sh := range sim.shards {
+			b := sh.state.Bucket(sku)
 			have += b.Reserved + b.Committed
 		}
 		if have != want[sku] {
-			return w.failure("%d units of %s are held or sold, by orders %d", have, sku, want[sku])
+			return sim.failure("%d units of %s are reserved or committed, want %d", have, sku, want[sku])
 		}
 	}
 	return nil

@@ -8,23 +8,22 @@ import (
 	"stockade/allocator"
 )
 
-// What is asked of a simulated cluster beside reservations: deposits, corrections of
-// the count, pauses, and what becomes of a reservation later. Their commands enter the
-// log as they come; what is short of units there waits in line like a reservation.
-// Like all requests they are repeated, and their answers get lost.
+// This file simulates the requests other than reservations: restocks, adjustments, pauses and the commands for
+// existing reservations. These commands go straight to the log, and wait in a queue if the log finds too few units.
+// Like all requests, they can be retried, and their responses can be lost.
 
-// task is what an order asks for that is no reservation.
+// task is a request other than a reservation. All its attempts share one task.
 type task struct {
 	description string
-	onApplied   func(r allocator.Result) // it was applied, once more perhaps
-	onResponse  func(r allocator.Result) // and the client knows; nil: that is the end of it
-	tookEffect  bool                     // got notes: it has had its effect
-	storedCode  *allocator.Code          // of a keyed one: the answer that its key gives from now on
+	onApplied   func(r allocator.Result) // called each time the command is applied
+	onResponse  func(r allocator.Result) // called when the client gets the result; may be nil
+	tookEffect  bool                     // set by onApplied
+	storedCode  *allocator.Code          // the code that retries with the task's key must replay
 
-	lastCommitAt time.Time // when the last of its attempts that was proposed is applied
+	lastCommitAt time.Time // when the most recently proposed attempt is applied
 }
 
-// Keys of different kinds of requests differ in a byte behind what decides of their home.
+// The keys of reservations and tasks differ in a byte that does not affect their home shard.
 const (
 	reserveKeyKind = 1
 	taskKeyKind    = 2
@@ -34,58 +33,57 @@ func (o *order) keyOf(kind byte) allocator.Key {
 	return allocator.Key{8: kind, byte(o.number), byte(o.number >> 8)}
 }
 
-// rejectionOutcomes are the answers that say that nothing was done.
-var rejectionOutcomes = map[string]bool{"refused": true, "paused": true, "limited": true, "reused": true}
+// rejectionOutcomes lists the outcomes that mean that a request had no effect.
+var rejectionOutcomes = map[string]bool{"out of stock": true, "paused": true, "limited": true, "reused": true}
 
-// addsAvailableUnits are the commands that may put units on sale. A transfer does not: they were
-// for sale before.
+// addsAvailableUnits lists the commands that can make more units available in the cluster. A transfer does not,
+// because its units were available before.
 var addsAvailableUnits = map[allocator.Kind]bool{
 	allocator.KindConfirm: true, allocator.KindCancel: true, allocator.KindReturn: true,
 	allocator.KindRestock: true, allocator.KindAdjust: true,
 }
 
-// newTaskOrder makes an order of a task. The command may need its key.
-func (w *simulation) newTaskOrder(h *simShard, t *task, command func(key allocator.Key) allocator.Command) *order {
-	o := &order{number: len(w.orders) + 1, home: h, task: t}
+// newTaskOrder creates the order for a task. command builds the task's command from its key.
+func (sim *simulation) newTaskOrder(sh *simShard, t *task, command func(key allocator.Key) allocator.Command) *order {
+	o := &order{number: len(sim.orders) + 1, home: sh, task: t}
 	o.command = command(o.keyOf(taskKeyKind)).AppendTo(nil)
-	w.orders = append(w.orders, o)
-	w.openOrders++
+	sim.orders = append(sim.orders, o)
+	sim.openOrders++
 	return o
 }
 
-// scheduleArrival has a task come in.
+// scheduleArrival schedules the arrival of a task at its shard.
 func (o *order) scheduleArrival(delay time.Duration) {
-	w := o.home.w
-	w.after(delay, o.label(o.task.description), func() {
-		o.arrivedAt, o.deadline = w.now, w.now.Add(w.plan.timeout)
+	sim := o.home.sim
+	sim.after(delay, o.label(o.task.description), func() {
+		o.arrivedAt, o.deadline = sim.now, sim.now.Add(sim.plan.timeout)
 		o.home.receive(o)
 	})
 }
 
-// drawCommitLatency draws how long an order's command takes through the log. Attempts of one task are
-// in it in the order in which they are proposed: those of an earlier term are applied
-// before a later one serves, or never. Of a reservation there is one attempt at a time.
+// drawCommitLatency draws how long an order's command takes to be applied. The attempts of one task are applied in
+// the order of their proposal, because the commands of an earlier term are applied before the next leader serves,
+// or never. A reservation has only one attempt at a time.
 func (o *order) drawCommitLatency() time.Duration {
-	w := o.home.w
-	delay := w.drawLatency()
+	sim := o.home.sim
+	delay := sim.drawLatency()
 	if o.task == nil {
 		return delay
 	}
-	delay = max(delay, o.task.lastCommitAt.Sub(w.now))
-	o.task.lastCommitAt = w.now.Add(delay)
+	delay = max(delay, o.task.lastCommitAt.Sub(sim.now))
+	o.task.lastCommitAt = sim.now.Add(delay)
 	return delay
 }
 
-// respondToTask ends a task that the log has an answer for, or has it asked again because the
-// answer gets lost.
+// respondToTask ends a task with its result from the log. If the response is lost, the client retries instead.
 func (o *order) respondToTask(r allocator.Result) {
-	w := o.home.w
+	sim := o.home.sim
 	switch {
 	case o.outcome != "":
 	case o.abandoned:
-		o.end("nobody waits for it")
-	case w.rand.Float64() < w.plan.drop/2:
-		w.counts.lostResponses++
+		o.end("abandoned")
+	case sim.rand.Float64() < sim.plan.drop/2:
+		sim.counts.lostResponses++
 		o.retry()
 	default:
 		if o.task.onResponse != nil {
@@ -95,20 +93,20 @@ func (o *order) respondToTask(r allocator.Result) {
 			o.firstAttempt().rejected = true
 		}
 		if o.scheduler != nil && r.Code == allocator.CodeOK && !r.Replayed {
-			w.counts.tasksServed++
+			sim.counts.tasksServed++
 		}
 		o.end("served")
 	}
 }
 
-// recordShortage notes what a command needs that is short, and reports whether a SKU has no bucket
-// here.
+// recordShortage stores the needs of a command for which the log found too few units. It reports whether one of the
+// SKUs has no bucket in the shard.
 func (o *order) recordShortage(r allocator.Result) (policyUnchecked bool) {
 	o.needs, policyUnchecked = Needs(o.command, &r)
 	return policyUnchecked
 }
 
-// tookEffect reports whether an order has had its effect.
+// tookEffect reports whether any attempt of an order has changed the state.
 func (o *order) tookEffect() bool {
 	if o.task != nil {
 		return o.task.tookEffect
@@ -116,201 +114,206 @@ func (o *order) tookEffect() bool {
 	return o.reservation != (allocator.ReservationID{})
 }
 
-// drawAdminDelay draws when something is done about stock: while orders come in, or while
-// they wait and holds end.
-func (w *simulation) drawAdminDelay() time.Duration {
-	delay := w.randomDuration(w.plan.arrivalSpread * 2)
-	if w.rand.IntN(2) == 0 {
-		delay += w.randomDuration(max(w.plan.ttl, w.plan.maxWait/2))
+// drawAdminDelay draws when a restock or an adjustment arrives. That is either while orders arrive, or while they
+// wait and reservations expire.
+func (sim *simulation) drawAdminDelay() time.Duration {
+	delay := sim.randomDuration(sim.plan.arrivalSpread * 2)
+	if sim.rand.IntN(2) == 0 {
+		delay += sim.randomDuration(max(sim.plan.ttl, sim.plan.maxWait/2))
 	}
 	return delay
 }
 
-// scheduleAdminTasks has things done about the stock of SKUs.
-func (w *simulation) scheduleAdminTasks() {
-	for range w.plan.restock {
-		w.restock(w.skus[w.rand.IntN(len(w.skus))])
+// scheduleAdminTasks schedules the plan's restocks, adjustments and pauses.
+func (sim *simulation) scheduleAdminTasks() {
+	for range sim.plan.restock {
+		sim.restock(sim.skus[sim.rand.IntN(len(sim.skus))])
 	}
-	for range w.plan.adjust {
-		w.adjust(w.skus[w.rand.IntN(len(w.skus))])
+	for range sim.plan.adjust {
+		sim.adjust(sim.skus[sim.rand.IntN(len(sim.skus))])
 	}
-	for range w.plan.pause {
-		w.setPaused(w.skus[w.rand.IntN(len(w.skus))], true, w.randomDuration(w.plan.arrivalSpread*2))
+	for range sim.plan.pause {
+		sim.setPaused(sim.skus[sim.rand.IntN(len(sim.skus))], true, sim.randomDuration(sim.plan.arrivalSpread*2))
 	}
 }
 
-func (w *simulation) anchor(sku allocator.SKU) *simShard {
-	return w.shards[allocator.Anchor(sku, w.shards[0].state.Config().InUse)]
+func (sim *simulation) anchor(sku allocator.SKU) *simShard {
+	return sim.shards[allocator.Anchor(sku, sim.shards[0].state.Config().InUse)]
 }
 
-// stockChangeTask is a task that changes what there is of a SKU, once.
-func (w *simulation) stockChangeTask(sku allocator.SKU, delta allocator.Quantity, happened *int) *task {
+// stockChangeTask returns a task that must change a SKU's stock by delta at most once.
+func (sim *simulation) stockChangeTask(sku allocator.SKU, delta allocator.Quantity, count *int) *task {
 	t := &task{description: fmt.Sprintf("changes %s by %d", sku, delta)}
 	t.onApplied = func(r allocator.Result) {
 		if t.storedCode != nil {
-			w.expectResult(t.description, r, true, *t.storedCode)
+			sim.expectResult(t.description, r, true, *t.storedCode)
 			return
 		}
-		w.expectResult(t.description, r, false, allocator.CodeOK, allocator.CodeBelowReserved)
+		sim.expectResult(t.description, r, false, allocator.CodeOK, allocator.CodeBelowReserved)
 		if len(r.Shortages) == 0 {
 			t.storedCode = &r.Code
 		}
 		if r.Code == allocator.CodeOK {
 			t.tookEffect = true
-			w.onHand[sku] += delta
-			*happened++
+			sim.onHand[sku] += delta
+			*count++
 		}
 	}
 	return t
 }
 
-// expectResult notes an answer of the log that is none of those that there may be. Once a command
-// has had its effect there is but the first answer again.
-func (w *simulation) expectResult(what string, r allocator.Result, replay bool, codes ...allocator.Code) {
+// expectResult records a violation unless a result has one of the given codes. If replay is true, the result must
+// be a replay with the first code. Otherwise it must not be a replay.
+func (sim *simulation) expectResult(what string, r allocator.Result, replay bool, codes ...allocator.Code) {
 	ok := replay == r.Replayed
 	for i, c := range codes {
 		if r.Code == c && ok && (!replay || i == 0) {
 			return
 		}
 	}
-	w.violation = fmt.Sprintf("the log says %v, again: %v, to what %s; done before: %v", r.Code, r.Replayed, what, replay)
+	sim.violation = fmt.Sprintf("task %q returned %v (replayed: %v), want one of %v (replayed: %v)",
+		what, r.Code, r.Replayed, codes, replay)
 }
 
-// restock deposits units.
-func (w *simulation) restock(sku allocator.SKU) {
-	units := 1 + allocator.Quantity(w.rand.Int64N(int64(2*w.plan.quantity)))
-	t, anchor := w.stockChangeTask(sku, units, &w.counts.restocks), w.anchor(sku)
-	delay := w.drawAdminDelay()
-	o := w.newTaskOrder(anchor, t, func(key allocator.Key) allocator.Command {
+// restock schedules a restock of a SKU.
+func (sim *simulation) restock(sku allocator.SKU) {
+	units := 1 + allocator.Quantity(sim.rand.Int64N(int64(2*sim.plan.quantity)))
+	t, anchor := sim.stockChangeTask(sku, units, &sim.counts.restocks), sim.anchor(sku)
+	delay := sim.drawAdminDelay()
+	o := sim.newTaskOrder(anchor, t, func(key allocator.Key) allocator.Command {
 		return &allocator.Restock{Key: key, Body: 1, SKU: sku, Quantity: units}
 	})
 	o.scheduleArrival(delay)
 	o.scheduleRetries(delay)
 }
 
-// adjust corrects the count. Units that are missing for that are brought to the anchor.
-func (w *simulation) adjust(sku allocator.SKU) {
-	delta := 1 + allocator.Quantity(w.rand.Int64N(int64(w.plan.quantity)))
-	happened := &w.counts.increases
-	if w.rand.IntN(3) > 0 {
-		delta, happened = -delta, &w.counts.decreases
+// adjust schedules an adjustment of a SKU. For a negative one, the anchor may have to pull units.
+func (sim *simulation) adjust(sku allocator.SKU) {
+	delta := 1 + allocator.Quantity(sim.rand.Int64N(int64(sim.plan.quantity)))
+	count := &sim.counts.increases
+	if sim.rand.IntN(3) > 0 {
+		delta, count = -delta, &sim.counts.decreases
 	}
-	delay := w.drawAdminDelay()
-	o := w.newTaskOrder(w.anchor(sku), w.stockChangeTask(sku, delta, happened), func(key allocator.Key) allocator.Command {
+	delay := sim.drawAdminDelay()
+	o := sim.newTaskOrder(sim.anchor(sku), sim.stockChangeTask(sku, delta, count), func(key allocator.Key) allocator.Command {
 		return &allocator.Adjust{Key: key, Body: 1, SKU: sku, Delta: delta}
 	})
 	o.scheduleArrival(delay)
 	o.scheduleRetries(delay)
 }
 
-// maxPauseDuration is how long a pause lasts, at most.
+// maxPauseDuration is the longest time for which a SKU stays paused in all shards.
 const maxPauseDuration = 60 * time.Millisecond
 
-// pauseState is what the anchor of a SKU says of its sale.
+// pauseState is the part of a SKU's policy that the simulation tracks, as of the anchor.
 type pauseState struct {
 	version   uint64
 	paused    bool
-	effective time.Time // since when all shards surely go by it; zero: maybe not all do
+	effective time.Time // when all shards were seen to have this version; zero until then
 }
 
-// setPaused pauses or resumes the sale of a SKU. A pause is resumed some time after all
-// shards go by it. These requests have no key, so they are repeated only when nothing of
-// them is under way: a pause that comes again after the sale was resumed is a new one.
-func (w *simulation) setPaused(sku allocator.SKU, paused bool, delay time.Duration) {
-	t := &task{description: fmt.Sprintf("has the pause of %s be %v", sku, paused)}
+// setPaused schedules a pause or a resume of a SKU. A paused SKU is resumed some time after all shards have the
+// pause. These requests have no key, so they are retried only when no attempt is in flight. A duplicate pause that
+// arrived after the resume would be a new pause.
+func (sim *simulation) setPaused(sku allocator.SKU, paused bool, delay time.Duration) {
+	t := &task{description: fmt.Sprintf("sets paused of %s to %v", sku, paused)}
 	t.onApplied = func(r allocator.Result) {
-		was := w.policies[sku]
+		was := sim.policies[sku]
 		want := was
 		if was.paused != paused {
 			want = pauseState{version: was.version + 1, paused: paused}
 		}
 		if r.Code != allocator.CodeOK || r.Version != want.version {
-			w.violation = fmt.Sprintf("the log says %v, version %d, to what %s; %d it should be", r.Code, r.Version, t.description, want.version)
+			sim.violation = fmt.Sprintf("task %q returned %v with version %d, want success with version %d",
+				t.description, r.Code, r.Version, want.version)
 		}
-		w.policies[sku] = want
+		sim.policies[sku] = want
 	}
 	t.onResponse = func(r allocator.Result) {
-		w.openOrders++ // until it is resumed
-		w.awaitPolicyVersion(sku, r.Version, func() {
-			w.openOrders--
+		sim.openOrders++ // Keep the run going until the change has taken effect.
+		sim.awaitPolicyVersion(sku, r.Version, func() {
+			sim.openOrders--
 			if paused {
-				w.counts.pauses++
-				w.setPaused(sku, false, w.randomDuration(maxPauseDuration))
+				sim.counts.pauses++
+				sim.setPaused(sku, false, sim.randomDuration(maxPauseDuration))
 			}
 		})
 	}
-	w.newTaskOrder(w.anchor(sku), t, func(allocator.Key) allocator.Command {
+	sim.newTaskOrder(sim.anchor(sku), t, func(allocator.Key) allocator.Command {
 		return &allocator.SetPaused{SKU: sku, Paused: paused}
 	}).scheduleArrival(delay)
 }
 
-// awaitPolicyVersion waits until all shards were seen to go by a version of a SKU's policy, in one
-// look, as router/effect.go does. Nothing is sold after that while it is paused, and nobody
-// is told that it is once it is resumed.
-func (w *simulation) awaitPolicyVersion(sku allocator.SKU, version uint64, done func()) {
+// awaitPolicyVersion calls done once a single read has seen a version of a SKU's policy in all shards, as the
+// router does. From then on, no shard may sell a paused SKU, or reject a resumed SKU as paused.
+func (sim *simulation) awaitPolicyVersion(sku allocator.SKU, version uint64, done func()) {
 	behind, longest := 0, time.Duration(0)
-	for _, h := range w.shards {
-		there := w.drawLatency()
+	for _, sh := range sim.shards {
+		there := sim.drawLatency()
 		longest = max(longest, there)
-		lost := w.drawLoss()
-		w.after(there, h.label("is asked what it goes by"), func() {
-			b := h.state.Level(sku)
-			if lost || b.Known && b.Policy.Version < version || !b.Known && version > 1 && w.hasMessagesFor(h) {
+		lost := sim.drawLoss()
+		sim.after(there, sh.label("reports its policy version"), func() {
+			b := sh.state.Level(sku)
+			if lost || b.Known && b.Policy.Version < version || !b.Known && version > 1 && sim.hasMessagesFor(sh) {
 				behind++
 			}
 		})
 	}
-	w.after(longest+w.drawLatency(), func() string { return fmt.Sprintf("%d shards are behind version %d of %s", behind, version, sku) }, func() {
+	sim.after(longest+sim.drawLatency(), func() string {
+		return fmt.Sprintf("%d shards are behind version %d of %s",
+			behind, version, sku)
+	}, func() {
 		if behind > 0 {
-			w.awaitPolicyVersion(sku, version, done)
+			sim.awaitPolicyVersion(sku, version, done)
 			return
 		}
-		if p := w.policies[sku]; p.version == version && p.effective.IsZero() {
-			p.effective = w.now
-			w.policies[sku] = p
+		if p := sim.policies[sku]; p.version == version && p.effective.IsZero() {
+			p.effective = sim.now
+			sim.policies[sku] = p
 		}
 		done()
 	})
 }
 
-// hasMessagesFor reports whether anything is under way to a shard.
-func (w *simulation) hasMessagesFor(h *simShard) bool {
-	return slices.ContainsFunc(w.shards, func(from *simShard) bool { return slices.Contains(from.state.Destinations(), h.shard) })
+// hasMessagesFor reports whether any shard has unacknowledged messages for h.
+func (sim *simulation) hasMessagesFor(sh *simShard) bool {
+	return slices.ContainsFunc(sim.shards, func(from *simShard) bool { return slices.Contains(from.state.Destinations(), sh.shard) })
 }
 
-// checkNoPausedSale looks whether anything was sold that is paused: here, or everywhere.
-func (h *simShard) checkNoPausedSale(before, after []skuState) {
-	for i, sku := range h.w.skus {
-		p := h.w.policies[sku]
+// checkNoPausedSale records a violation if a command took units of a SKU that is paused in this shard, or whose
+// pause has taken effect everywhere.
+func (sh *simShard) checkNoPausedSale(before, after []skuState) {
+	for i, sku := range sh.sim.skus {
+		p := sh.sim.policies[sku]
 		if after[i].taken > before[i].taken && (before[i].paused || p.paused && !p.effective.IsZero()) {
-			h.w.violation = fmt.Sprintf("shard %d sells %s, which is paused", h.shard, sku)
+			sh.sim.violation = fmt.Sprintf("shard %d sells %s, which is paused", sh.shard, sku)
 		}
 	}
 }
 
-// checkPolicyRejection ends an order that the log refuses for another reason than a lack of units, which
-// must be one.
-func (h *simShard) checkPolicyRejection(o *order, r allocator.Result) {
+// checkPolicyRejection ends an order that the log rejected for a reason other than a shortage, and checks that the
+// reason is true.
+func (sh *simShard) checkPolicyRejection(o *order, r allocator.Result) {
 	switch r.Code {
 	case allocator.CodeSKUPaused:
-		h.w.counts.paused++
-		p := h.w.policies[r.SKU]
-		if !h.state.Level(r.SKU).Policy.Paused || !p.paused && !p.effective.IsZero() && !o.arrivedAt.Before(p.effective) {
-			h.w.violation = o.label(fmt.Sprintf("was told that %s is paused", r.SKU))()
+		sh.sim.counts.paused++
+		p := sh.sim.policies[r.SKU]
+		if !sh.state.Level(r.SKU).Policy.Paused || !p.paused && !p.effective.IsZero() && !o.arrivedAt.Before(p.effective) {
+			sh.sim.violation = o.label(fmt.Sprintf("was rejected as paused, but %s is not paused", r.SKU))()
 		}
-		h.reject(o, "paused")
+		sh.reject(o, "paused")
 	case allocator.CodeBuyerLimitExceeded:
-		h.w.counts.limited++
-		if !h.exceedsBuyerLimit(o, r.SKU) {
-			h.w.violation = o.label(fmt.Sprintf("was told that its buyer has enough of %s", r.SKU))()
+		sh.sim.counts.limited++
+		if !sh.exceedsBuyerLimit(o, r.SKU) {
+			sh.sim.violation = o.label(fmt.Sprintf("was rejected for the per-buyer limit of %s, but is within it", r.SKU))()
 		}
-		h.reject(o, "limited")
+		sh.reject(o, "limited")
 	case allocator.CodeKeyReused:
-		h.w.counts.reused++
+		sh.sim.counts.reused++
 		if o.rival == nil || o.rival.reservation == (allocator.ReservationID{}) {
-			h.w.violation = o.label("was told that its key stands for something else, and it does not")()
+			sh.sim.violation = o.label("was rejected for key reuse, but no other cart has its key")()
 		}
-		h.reject(o, "reused")
+		sh.reject(o, "reused")
 	default:
 		panic(fmt.Sprintf("order %d: %v", o.number, r.Code))
 	}

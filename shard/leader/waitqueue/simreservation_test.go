@@ -8,55 +8,56 @@ import (
 	"stockade/allocator"
 )
 
-// What becomes of a simulated reservation: it is extended, confirmed in part or whole,
-// canceled, returned. Beside the state each order keeps what its reservation must be by
-// the commands that were applied, whether or not anybody heard of them.
+// This file simulates extensions, confirmations, cancellations and returns. Independently of the ledger, each order
+// tracks the expected state of its reservation from the applied commands, whether or not the client saw their
+// results.
 
-// expectedReservation is a reservation by what was applied to it.
+// expectedReservation is the state that a reservation must have according to the applied commands.
 type expectedReservation struct {
-	createdAt, expires allocator.Millis // until: when it ends if it is not confirmed
-	initialExpires     allocator.Millis // what until was at first
-	lines              []allocator.Line // held or sold; after its end, what it was
+	createdAt, expires allocator.Millis
+	initialExpires     allocator.Millis // the expiry before any extension
+	lines              []allocator.Line // the reserved or sold lines, which remain set after the reservation ends
 	sold               bool
 	canceled           bool
-	confirmRejected    bool // it was to be sold late, and that was refused
+	confirmRejected    bool // A late confirmation was finally rejected.
 }
 
-// recordReservation notes a reservation as it is made.
+// recordReservation starts tracking a new reservation, and checks it against the per-buyer limit.
 func (o *order) recordReservation(r allocator.Result) {
 	v := &r.Reservation
 	o.expected = expectedReservation{createdAt: r.At, expires: v.Expires, initialExpires: v.Expires, lines: slices.Clone(v.Lines)}
 	if r.Replayed {
-		o.home.w.violation = o.label("is told of a reservation that was made before, and it was not")()
+		o.home.sim.violation = o.label("got a replay, want a new reservation")()
 	}
 	for _, l := range v.Lines {
-		if limit := o.home.w.plan.buyerLimit; limit > 0 && o.buyer != (allocator.Buyer{}) && o.home.w.buyerUnits(o, l.SKU)+l.Quantity > limit {
-			o.home.w.violation = o.label("is more than its buyer may have")()
+		if limit := o.home.sim.plan.buyerLimit; limit > 0 && o.buyer != (allocator.Buyer{}) && o.home.sim.buyerUnits(o, l.SKU)+l.Quantity > limit {
+			o.home.sim.violation = o.label("was served beyond the per-buyer limit")()
 		}
 	}
 }
 
-// reservationShard is the shard that has an order's reservation.
-func (o *order) reservationShard() *simShard { return o.home.w.shards[o.reservation.Shard] }
+// reservationShard returns the shard that stores an order's reservation.
+func (o *order) reservationShard() *simShard { return o.home.sim.shards[o.reservation.Shard] }
 
-// status is what a reservation is at a moment.
-func (h *expectedReservation) status(now allocator.Millis) allocator.Status {
+// status returns the expected status of the reservation at a log time.
+func (sh *expectedReservation) status(now allocator.Millis) allocator.Status {
 	switch {
-	case h.sold:
+	case sh.sold:
 		return allocator.StatusConfirmed
-	case h.canceled:
+	case sh.canceled:
 		return allocator.StatusCanceled
-	case now >= h.expires:
+	case now >= sh.expires:
 		return allocator.StatusExpired
 	}
 	return allocator.StatusReserved
 }
 
-// buyerUnits is what the buyer of an order holds and has of a SKU here, that order aside.
-func (h *simShard) buyerUnits(o *order, sku allocator.SKU) (sum allocator.Quantity) {
-	now := h.state.Now()
-	for _, b := range h.w.orders {
-		if b == o.firstAttempt() || b.buyer != o.buyer || b.reservation == (allocator.ReservationID{}) || b.reservationShard() != h {
+// buyerUnits returns the units of a SKU that the order's buyer has reserved or bought in this shard, excluding that
+// order.
+func (sh *simShard) buyerUnits(o *order, sku allocator.SKU) (sum allocator.Quantity) {
+	now := sh.state.Now()
+	for _, b := range sh.sim.orders {
+		if b == o.firstAttempt() || b.buyer != o.buyer || b.reservation == (allocator.ReservationID{}) || b.reservationShard() != sh {
 			continue
 		}
 		if s := b.expected.status(now); s == allocator.StatusReserved || s == allocator.StatusConfirmed {
@@ -66,19 +67,20 @@ func (h *simShard) buyerUnits(o *order, sku allocator.SKU) (sum allocator.Quanti
 	return sum
 }
 
-// buyerUnits is what the buyer of an order holds and has of a SKU anywhere, that order aside.
-func (w *simulation) buyerUnits(o *order, sku allocator.SKU) (sum allocator.Quantity) {
-	for _, h := range w.shards {
-		sum += h.buyerUnits(o, sku)
+// buyerUnits returns the units of a SKU that the order's buyer has reserved or bought in all shards, excluding that
+// order.
+func (sim *simulation) buyerUnits(o *order, sku allocator.SKU) (sum allocator.Quantity) {
+	for _, sh := range sim.shards {
+		sum += sh.buyerUnits(o, sku)
 	}
 	return sum
 }
 
-// exceedsBuyerLimit reports whether an order asks for more of a SKU than its buyer may have.
-func (h *simShard) exceedsBuyerLimit(o *order, sku allocator.SKU) bool {
+// exceedsBuyerLimit reports whether an order would take its buyer beyond the per-buyer limit of a SKU.
+func (sh *simShard) exceedsBuyerLimit(o *order, sku allocator.SKU) bool {
 	for _, n := range o.needs {
 		if n.SKU == sku {
-			return o.buyer != (allocator.Buyer{}) && h.buyerUnits(o, sku)+n.Quantity > h.w.plan.buyerLimit
+			return o.buyer != (allocator.Buyer{}) && sh.buyerUnits(o, sku)+n.Quantity > sh.sim.plan.buyerLimit
 		}
 	}
 	return false
@@ -93,15 +95,15 @@ func unitsOf(lines []allocator.Line, sku allocator.SKU) (sum allocator.Quantity)
 	return sum
 }
 
-// checkReservedUnits compares what is held and sold at a shard with its reservations.
-func (w *simulation) checkReservedUnits(h *simShard) {
+// checkReservedUnits compares a shard's reserved and committed units with its expected reservations.
+func (sim *simulation) checkReservedUnits(sh *simShard) {
 	reserved, committed := map[allocator.SKU]allocator.Quantity{}, map[allocator.SKU]allocator.Quantity{}
-	for _, o := range w.orders {
-		if o.reservation == (allocator.ReservationID{}) || o.reservationShard() != h {
+	for _, o := range sim.orders {
+		if o.reservation == (allocator.ReservationID{}) || o.reservationShard() != sh {
 			continue
 		}
 		into := reserved
-		switch o.expected.status(h.state.Now()) {
+		switch o.expected.status(sh.state.Now()) {
 		case allocator.StatusConfirmed:
 			into = committed
 		case allocator.StatusReserved:
@@ -112,120 +114,122 @@ func (w *simulation) checkReservedUnits(h *simShard) {
 			into[l.SKU] += l.Quantity
 		}
 	}
-	for sku := range h.touched {
-		if b := h.state.Level(sku); b.Reserved != reserved[sku] || b.Committed != committed[sku] {
-			w.violation = fmt.Sprintf("shard %d has %d of %s reserved and %d committed, by what was applied %d and %d",
-				h.shard, b.Reserved, sku, b.Committed, reserved[sku], committed[sku])
+	for sku := range sh.touched {
+		if b := sh.state.Level(sku); b.Reserved != reserved[sku] || b.Committed != committed[sku] {
+			sim.violation = fmt.Sprintf("shard %d has %d of %s reserved and %d committed, want %d and %d",
+				sh.shard, b.Reserved, sku, b.Committed, reserved[sku], committed[sku])
 		}
 	}
 }
 
-// scheduleFollowUps has a client do something with what it was served.
+// scheduleFollowUps randomly schedules what the client does with a served order.
 func (o *order) scheduleFollowUps() {
-	w := o.home.w
-	hold := w.plan.ttl
-	if w.plan.extend > 0 && w.rand.Float64() < w.plan.extend {
-		for range 1 + w.rand.IntN(2) {
-			o.extend(w.randomDuration(hold * 5 / 4))
+	sim := o.home.sim
+	hold := sim.plan.ttl
+	if sim.plan.extend > 0 && sim.rand.Float64() < sim.plan.extend {
+		for range 1 + sim.rand.IntN(2) {
+			o.extend(sim.randomDuration(hold * 5 / 4))
 		}
 	}
 	switch {
-	case w.rand.Float64() < w.plan.cancel:
-		o.cancel(w.randomDuration(50 * time.Millisecond))
-	case w.rand.Float64() < w.plan.confirm:
-		delay := w.randomDuration(hold * 3 / 2)
+	case sim.rand.Float64() < sim.plan.cancel:
+		o.cancel(sim.randomDuration(50 * time.Millisecond))
+	case sim.rand.Float64() < sim.plan.confirm:
+		delay := sim.randomDuration(hold * 3 / 2)
 		o.confirm(delay)
-		if w.plan.returns > 0 && w.rand.Float64() < w.plan.returns {
-			for range 1 + w.rand.IntN(2) {
-				o.returnUnits(delay + w.randomDuration(50*time.Millisecond))
+		if sim.plan.returns > 0 && sim.rand.Float64() < sim.plan.returns {
+			for range 1 + sim.rand.IntN(2) {
+				o.returnUnits(delay + sim.randomDuration(50*time.Millisecond))
 			}
 		}
 	}
 }
 
-// sendFollowUp sends a command about an order's reservation.
+// sendFollowUp schedules a command for an order's reservation.
 func (o *order) sendFollowUp(delay time.Duration, t *task, command func(key allocator.Key) allocator.Command) {
 	t.description += fmt.Sprintf(" order %d", o.firstAttempt().number)
-	next := o.home.w.newTaskOrder(o.firstAttempt().reservationShard(), t, command)
+	next := o.home.sim.newTaskOrder(o.firstAttempt().reservationShard(), t, command)
 	next.scheduleArrival(delay)
 	next.scheduleRetries(delay)
 }
 
-// extend has it held for some time from then on.
+// extend schedules an extension of the order's reservation.
 func (o *order) extend(delay time.Duration) {
-	w, b := o.home.w, o.firstAttempt()
-	ttl := 1 + allocator.Millis(w.randomDuration(max(w.plan.ttl*2, time.Second)).Milliseconds())
+	sim, b := o.home.sim, o.firstAttempt()
+	ttl := 1 + allocator.Millis(sim.randomDuration(max(sim.plan.ttl*2, time.Second)).Milliseconds())
 	t := &task{description: "extends"}
 	t.onApplied = func(r allocator.Result) {
 		want := map[allocator.Status]allocator.Code{
 			allocator.StatusReserved: allocator.CodeOK, allocator.StatusExpired: allocator.CodeReservationExpired,
 			allocator.StatusCanceled: allocator.CodeReservationCanceled, allocator.StatusConfirmed: allocator.CodeReservationConfirmed,
 		}[b.expected.status(r.At)]
-		w.expectResult(t.description, r, false, want)
+		sim.expectResult(t.description, r, false, want)
 		if r.Code == allocator.CodeOK {
 			t.tookEffect = true
 			b.expected.expires = max(b.expected.expires, r.At+ttl)
 		}
 		if r.Reservation.Expires != b.expected.expires {
-			w.violation = fmt.Sprintf("order %d ends at %d, by what was applied at %d", b.number, r.Reservation.Expires, b.expected.expires)
+			sim.violation = fmt.Sprintf("order %d expires at %d, want %d", b.number, r.Reservation.Expires, b.expected.expires)
 		}
 	}
 	t.onResponse = func(r allocator.Result) {
 		if r.Code == allocator.CodeOK {
-			w.counts.extensions++
+			sim.counts.extensions++
 		}
 	}
 	o.sendFollowUp(delay, t, func(allocator.Key) allocator.Command { return &allocator.Extend{ID: b.reservation, TTL: ttl} })
 }
 
-// cancel gives it back.
+// cancel schedules a cancellation of the order's reservation.
 func (o *order) cancel(delay time.Duration) {
-	w, b := o.home.w, o.firstAttempt()
+	sim, b := o.home.sim, o.firstAttempt()
 	t := &task{description: "cancels"}
 	t.onApplied = func(r allocator.Result) {
 		switch b.expected.status(r.At) {
 		case allocator.StatusReserved:
-			w.expectResult(t.description, r, false, allocator.CodeOK)
+			sim.expectResult(t.description, r, false, allocator.CodeOK)
 			t.tookEffect, b.expected.canceled = true, true
 		case allocator.StatusConfirmed:
-			w.expectResult(t.description, r, false, allocator.CodeReservationConfirmed)
+			sim.expectResult(t.description, r, false, allocator.CodeReservationConfirmed)
 		default:
-			w.expectResult(t.description, r, true, allocator.CodeOK)
+			sim.expectResult(t.description, r, true, allocator.CodeOK)
 		}
 	}
 	o.sendFollowUp(delay, t, func(allocator.Key) allocator.Command { return &allocator.Cancel{ID: b.reservation} })
 }
 
-// confirm confirms what an order was served, or a part of it, perhaps after its hold ended.
+// confirm schedules a full or partial confirmation, which may arrive after the reservation has expired.
 func (o *order) confirm(delay time.Duration) {
-	w, b := o.home.w, o.firstAttempt()
+	sim, b := o.home.sim, o.firstAttempt()
 	c := &allocator.Confirm{ID: b.reservation}
-	if w.plan.partialConfirm > 0 && w.rand.Float64() < w.plan.partialConfirm {
-		c.Lines = w.drawPartialLines(b.needs)
+	if sim.plan.partialConfirm > 0 && sim.rand.Float64() < sim.plan.partialConfirm {
+		c.Lines = sim.drawPartialLines(b.needs)
 	}
 	t := &task{description: "confirms"}
 	t.onApplied = func(r allocator.Result) {
 		switch status := b.expected.status(r.At); status {
 		case allocator.StatusConfirmed:
-			w.expectResult(t.description, r, true, allocator.CodeOK)
+			sim.expectResult(t.description, r, true, allocator.CodeOK)
 			t.tookEffect = true
 			return
 		case allocator.StatusCanceled:
-			w.expectResult(t.description, r, false, allocator.CodeReservationCanceled)
+			sim.expectResult(t.description, r, false, allocator.CodeReservationCanceled)
 		case allocator.StatusExpired:
-			w.expectResult(t.description, r, false, allocator.CodeOK, allocator.CodeReservationExpired)
+			sim.expectResult(t.description, r, false, allocator.CodeOK, allocator.CodeReservationExpired)
 			canReject := r.Code == allocator.CodeReservationExpired && len(r.Shortages) == 0
 			switch {
 			case b.expected.confirmRejected && !canReject:
-				w.violation = fmt.Sprintf("order %d was refused for good, and the log says %v", b.number, r.Code)
+				sim.violation = fmt.Sprintf("the confirmation of order %d returned %v, want its earlier final rejection",
+					b.number, r.Code)
 			case canReject && !b.expected.confirmRejected && r.SKU == "" && !b.reservationShard().forbidsLateConfirm(b, c):
-				w.violation = fmt.Sprintf("order %d is not taken again, and nothing speaks against it", b.number)
+				sim.violation = fmt.Sprintf("the late confirmation of order %d was rejected without a reason, want success", b.number)
 			case r.Code == allocator.CodeOK && b.reservationShard().forbidsLateConfirm(b, c):
-				w.violation = fmt.Sprintf("order %d is taken again, in spite of a pause or a limit", b.number)
+				sim.violation = fmt.Sprintf("the late confirmation of order %d succeeded, want a rejection for a pause or a limit",
+					b.number)
 			}
 			b.expected.confirmRejected = canReject
 		default:
-			w.expectResult(t.description, r, false, allocator.CodeOK)
+			sim.expectResult(t.description, r, false, allocator.CodeOK)
 		}
 		if r.Code == allocator.CodeOK {
 			t.tookEffect = true
@@ -233,17 +237,17 @@ func (o *order) confirm(delay time.Duration) {
 		}
 	}
 	t.onResponse = func(r allocator.Result) {
-		w.counts.confirms++
+		sim.counts.confirms++
 		b.confirmed = b.confirmed || r.Code == allocator.CodeOK
 	}
 	o.sendFollowUp(delay, t, func(allocator.Key) allocator.Command { return c })
 }
 
-// recordConfirm notes that so much of a reservation was confirmed; nil: all.
+// recordConfirm records the confirmed lines of a reservation. No lines means the whole reservation.
 func (o *order) recordConfirm(lines []allocator.Line) {
 	o.expected.sold = true
 	if len(lines) > 0 {
-		o.home.w.counts.partialConfirms++
+		o.home.sim.counts.partialConfirms++
 		for i := range o.expected.lines {
 			l := &o.expected.lines[i]
 			l.Quantity = unitsOf(lines, l.SKU)
@@ -251,51 +255,52 @@ func (o *order) recordConfirm(lines []allocator.Line) {
 	}
 }
 
-// forbidsLateConfirm reports whether anything but a lack of units speaks against a late confirmation.
-func (h *simShard) forbidsLateConfirm(o *order, c *allocator.Confirm) bool {
+// forbidsLateConfirm reports whether a pause or the per-buyer limit rules out a late confirmation.
+func (sh *simShard) forbidsLateConfirm(o *order, c *allocator.Confirm) bool {
 	lines := c.Lines
 	if len(lines) == 0 {
 		lines = o.expected.lines
 	}
 	return slices.ContainsFunc(lines, func(l allocator.Line) bool {
-		limited := h.w.plan.buyerLimit > 0 && o.buyer != (allocator.Buyer{}) && (h.w.buyerUnits(o, l.SKU)+l.Quantity > h.w.plan.buyerLimit || h.hasBuyerMoved(o))
-		return limited || h.state.Level(l.SKU).Policy.Paused
+		hasLimit := sh.sim.plan.buyerLimit > 0 && o.buyer != (allocator.Buyer{})
+		limited := hasLimit && (sh.sim.buyerUnits(o, l.SKU)+l.Quantity > sh.sim.plan.buyerLimit || sh.hasBuyerMoved(o))
+		return limited || sh.state.Level(l.SKU).Policy.Paused
 	})
 }
 
-// drawPartialLines draws a part of what is needed; nil, which stands for all of it, rather than
-// nothing.
-func (w *simulation) drawPartialLines(needs []Need) (lines []allocator.Line) {
+// drawPartialLines draws a random part of an order's lines. If the part is empty, it returns nil, which commands
+// treat as all lines.
+func (sim *simulation) drawPartialLines(needs []Need) (lines []allocator.Line) {
 	for _, n := range needs {
-		if q := allocator.Quantity(w.rand.Int64N(int64(n.Quantity) + 1)); q > 0 {
+		if q := allocator.Quantity(sim.rand.Int64N(int64(n.Quantity) + 1)); q > 0 {
 			lines = append(lines, allocator.Line{SKU: n.SKU, Quantity: q})
 		}
 	}
 	return lines
 }
 
-// returnUnits returns a part of what was sold, or all that is left of it. It may come before
-// the confirmation, and ask for more than there is.
+// returnUnits schedules a return of some or all remaining units. The return may arrive before the confirmation, and
+// may exceed the units that were sold.
 func (o *order) returnUnits(delay time.Duration) {
-	w, b := o.home.w, o.firstAttempt()
-	back := w.drawPartialLines(b.needs)
+	sim, b := o.home.sim, o.firstAttempt()
+	back := sim.drawPartialLines(b.needs)
 	t := &task{description: "returns"}
 	t.onApplied = func(r allocator.Result) {
 		switch {
 		case t.storedCode != nil:
-			w.expectResult(t.description, r, true, *t.storedCode)
+			sim.expectResult(t.description, r, true, *t.storedCode)
 			return
 		case !b.expected.sold:
-			w.expectResult(t.description, r, false, allocator.CodeReservationNotConfirmed)
+			sim.expectResult(t.description, r, false, allocator.CodeReservationNotConfirmed)
 			t.storedCode = &r.Code
 			return
 		case slices.ContainsFunc(back, func(l allocator.Line) bool { return l.Quantity > unitsOf(b.expected.lines, l.SKU) }):
-			w.expectResult(t.description, r, false, allocator.CodeLinesExceedReservation)
+			sim.expectResult(t.description, r, false, allocator.CodeLinesExceedReservation)
 			return
 		}
-		w.expectResult(t.description, r, false, allocator.CodeOK)
+		sim.expectResult(t.description, r, false, allocator.CodeOK)
 		t.tookEffect, t.storedCode = true, &r.Code
-		w.counts.returns++
+		sim.counts.returns++
 		for i := range b.expected.lines {
 			l := &b.expected.lines[i]
 			if n := unitsOf(back, l.SKU); len(back) > 0 {

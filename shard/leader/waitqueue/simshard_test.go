@@ -13,237 +13,238 @@ import (
 )
 
 const (
-	levelInterval  = 10 * time.Millisecond  // how often a shard tells its levels, at the most
-	maxLevelLag    = 40 * time.Millisecond  // how late they may arrive, so that units overtake them
-	simPullTimeout = 250 * time.Millisecond // when an ask without an answer counts as one for nothing
+	levelInterval  = 10 * time.Millisecond  // the longest time between two level updates
+	maxLevelLag    = 40 * time.Millisecond  // the extra delay of an update, so that transfers overtake it
+	simPullTimeout = 250 * time.Millisecond // after which a pull without a response counts as empty
 )
 
-// simShard is a shard with its leader: the state, and the desk and the courier of the present term.
+// simShard is a simulated shard. It has a ledger, and the Scheduler and Sender of the current term.
 type simShard struct {
-	w             *simulation
+	sim           *simulation
 	shard         allocator.ShardID
 	state         *ledger.State
 	scheduler     *Desk
-	skew          time.Duration // of its log time
-	nextStepAt    time.Time     // the next step that is planned
+	skew          time.Duration // the offset of the shard's log time
+	nextStepAt    time.Time     // when the next step of the scheduler is scheduled
 	stepScheduled bool
 	sender        *outbox.Courier
-	nextSendAt    time.Time // the next step of the courier that is planned
+	nextSendAt    time.Time // when the next step of the sender is scheduled
 	scarce        Scarcity
-	attempts      Attempts[*order]                      // of the replica, whoever leads it
-	touched       map[allocator.SKU]bool                // changed since the last check
-	levels        map[allocator.ShardID]publishedLevels // what others told
+	attempts      Attempts[*order]                      // outlives terms, as in a real replica
+	touched       map[allocator.SKU]bool                // SKUs that changed since the last check
+	levels        map[allocator.ShardID]publishedLevels // the latest levels from each shard
 	log           replicaLog
-	activeShards  int           // so many shards have units, as its node knows
-	shard0Replica *ledger.State // a replica of shard 0 since the split; nil: none is at hand
+	activeShards  int           // the number of active shards, as far as this node knows
+	shard0Replica *ledger.State // a replica of shard 0 from after the split, or nil
 }
 
-// publishedLevels is what a shard told last.
+// publishedLevels is one level update from a shard.
 type publishedLevels struct {
 	at      time.Time
 	reports map[allocator.SKU]allocator.BucketReport
 	marks   map[allocator.SKU]ledger.LevelMark
 }
 
-func newSimShard(w *simulation, shard allocator.ShardID) *simShard {
-	st, err := ledger.New(ledger.Config{Shard: shard, Shards: w.plan.shards, InUse: w.activeShards})
+func newSimShard(sim *simulation, shard allocator.ShardID) *simShard {
+	st, err := ledger.New(ledger.Config{Shard: shard, Shards: sim.plan.shards, InUse: sim.activeShards})
 	if err != nil {
 		panic(err)
 	}
-	h := &simShard{
-		w: w, shard: shard, state: st, skew: w.randomDuration(20 * time.Millisecond),
-		touched: map[allocator.SKU]bool{}, levels: map[allocator.ShardID]publishedLevels{}, activeShards: w.activeShards,
+	sh := &simShard{
+		sim: sim, shard: shard, state: st, skew: sim.randomDuration(20 * time.Millisecond),
+		touched: map[allocator.SKU]bool{}, levels: map[allocator.ShardID]publishedLevels{}, activeShards: sim.activeShards,
 	}
-	h.newTerm()
-	return h
+	sh.newTerm()
+	return sh
 }
 
-// newTerm begins with nothing but what is applied.
-func (h *simShard) newTerm() {
-	h.scheduler = NewDesk(h.shard, h.state.Config().InUse, h)
-	if h.w.plan.narrowWindows {
-		h.scheduler.initialWindow = 1
+// newTerm discards all leader state. Only the applied state remains.
+func (sh *simShard) newTerm() {
+	sh.scheduler = NewDesk(sh.shard, sh.state.Config().InUse, sh)
+	if sh.sim.plan.narrowWindows {
+		sh.scheduler.initialWindow = 1
 	}
-	h.sender = outbox.NewCourier(h)
-	h.scarce = Scarcity{}
-	h.nextStepAt, h.nextSendAt = time.Time{}, time.Time{}
+	sh.sender = outbox.NewCourier(sh)
+	sh.scarce = Scarcity{}
+	sh.nextStepAt, sh.nextSendAt = time.Time{}, time.Time{}
 }
 
 // Destinations implements outbox.Outbox.
-func (h *simShard) Destinations() []allocator.ShardID { return h.state.Destinations() }
+func (sh *simShard) Destinations() []allocator.ShardID { return sh.state.Destinations() }
 
-// Head implements outbox.Outbox.
-func (h *simShard) Head(to allocator.ShardID, after uint64, limit int) allocator.TransferIn {
-	messages, first := h.state.Outbox(to, after, limit)
-	return allocator.TransferIn{From: h.shard, First: first, Messages: messages}
+// MessagesAfter implements outbox.Outbox.
+func (sh *simShard) Head(to allocator.ShardID, after uint64, limit int) allocator.TransferIn {
+	messages, first := sh.state.Outbox(to, after, limit)
+	return allocator.TransferIn{From: sh.shard, First: first, Messages: messages}
 }
 
-// Level implements Local.
-func (h *simShard) Level(sku allocator.SKU) allocator.BucketReport { return h.state.Level(sku) }
+// Level implements LocalState.
+func (sh *simShard) Level(sku allocator.SKU) allocator.BucketReport { return sh.state.Level(sku) }
 
-func (h *simShard) label(what string) func() string {
-	return func() string { return fmt.Sprintf("shard %d %s", h.shard, what) }
+func (sh *simShard) label(what string) func() string {
+	return func() string { return fmt.Sprintf("shard %d %s", sh.shard, what) }
 }
 
-func (h *simShard) logTime() allocator.Millis {
-	return allocator.Millis(h.w.now.Add(h.skew).UnixMilli())
+func (sh *simShard) logTime() allocator.Millis {
+	return allocator.Millis(sh.sim.now.Add(sh.skew).UnixMilli())
 }
 
-// mustApply applies a command that can't fail.
-func (h *simShard) mustApply(cmd allocator.Command) allocator.Result {
-	r := h.apply(cmd.AppendTo(nil))
+// mustApply applies a command that must succeed.
+func (sh *simShard) mustApply(cmd allocator.Command) allocator.Result {
+	r := sh.apply(cmd.AppendTo(nil))
 	if r.Code != allocator.CodeOK {
 		panic(fmt.Sprintf("%+v: %v", cmd, r.Code))
 	}
 	return r
 }
 
-// apply applies a command and tells the desk and the courier.
-func (h *simShard) apply(cmd []byte) (r allocator.Result) {
-	before := h.beginEntry()
-	h.log.add(cmd)
-	out, err := h.state.Apply(cmd, nil)
+// apply applies a command, and notifies the scheduler and the sender.
+func (sh *simShard) apply(cmd []byte) (r allocator.Result) {
+	before := sh.beginEntry()
+	sh.log.add(cmd)
+	out, err := sh.state.Apply(cmd, nil)
 	if err == nil {
 		err = allocator.DecodeResult(out, &r)
 	}
 	if err != nil {
 		panic(err)
 	}
-	after := h.skuStates()
+	after := sh.skuStates()
 	if addsAvailableUnits[allocator.CommandKind(cmd)] {
-		h.countReturnedUnits(before, after)
+		sh.countReturnedUnits(before, after)
 	}
-	h.checkNoPausedSale(before, after)
-	for _, sku := range h.w.skus {
-		h.touched[sku] = true
+	sh.checkNoPausedSale(before, after)
+	for _, sku := range sh.sim.skus {
+		sh.touched[sku] = true
 	}
 	if sku, ok := LikelyToSell(cmd); ok && r.Code == allocator.CodeOK {
-		h.queueDistribution(sku)
+		sh.queueDistribution(sku)
 	}
-	h.scheduler.Applied(h.state.LevelMark)
-	h.stepSender()
+	sh.scheduler.Applied(sh.state.LevelMark)
+	sh.stepSender()
 	return r
 }
 
-// receive takes an order as a leader does: what need not enter the log now does
-// not.
-func (h *simShard) receive(o *order) {
+// receive handles a new order as a leader does. It rejects or queues a reservation without a log entry where
+// possible.
+func (sh *simShard) receive(o *order) {
 	if o.outcome != "" {
 		return
 	}
 	o.tries++
-	if o.task != nil { // only reservations are looked at before the log
-		h.propose(o)
+	if o.task != nil { // Only reservations are checked before the log.
+		sh.propose(o)
 		return
 	}
-	if to, moved := h.checkHomeAfterSplit(o, o.cleared); moved {
+	if to, moved := sh.checkHomeAfterSplit(o, o.cleared); moved {
 		o.redirect(to)
 		return
 	}
-	if !h.attempts.Enter(o.key, o) {
+	if !sh.attempts.Enter(o.key, o) {
 		return
 	}
 	o.isActiveAttempt = true
-	if b := o.firstAttempt(); b.rejected { // it comes after the refusal: a new request
+	if b := o.firstAttempt(); b.rejected { // An attempt that arrives after the rejection is a new request.
 		b.rejected = false
-		h.w.counts.overtaken++
+		sh.sim.counts.overtaken++
 	}
-	if !h.needsPreview(o) {
-		h.propose(o)
+	if !sh.needsPreview(o) {
+		sh.propose(o)
 		return
 	}
 	var p ledger.Preview
 	p.Read(o.command)
-	switch Receive(p.Reserve(h.state, h.state.Now()), h.hasQueue(o)) {
+	switch Receive(p.Reserve(sh.state, sh.state.Now()), sh.hasQueue(o)) {
 	case ToLog:
-		h.propose(o)
+		sh.propose(o)
 	case ToLine:
-		h.enqueue(o, false)
+		sh.enqueue(o, false)
 	case ToAnchor:
-		h.enqueue(o, true)
+		sh.enqueue(o, true)
 	case Short:
-		short, left, ok := SoldOut(h, p.Lines(), h.shard, h.state.Applied())
+		short, left, ok := SoldOut(sh, p.Lines(), sh.shard, sh.state.Applied())
 		if !ok || !o.waitUntil.IsZero() {
-			h.enqueue(o, false)
+			sh.enqueue(o, false)
 			return
 		}
 		if left >= short.Quantity {
-			h.w.violation = fmt.Sprintf("order %d is refused %d of %s, with %d left", o.number, short.Quantity, short.SKU, left)
+			sh.sim.violation = fmt.Sprintf("order %d was denied %d units of %s although %d are available",
+				o.number, short.Quantity, short.SKU, left)
 		}
-		h.scarce.Add(short.SKU, h.w.now)
-		h.w.counts.earlyRejections++
-		h.rejectForShortage(o, Need(short), h.w.continuouslyAvailable(short.SKU, o))
+		sh.scarce.Add(short.SKU, sh.sim.now)
+		sh.sim.counts.earlyRejections++
+		sh.rejectForShortage(o, Need(short), sh.sim.continuouslyAvailable(short.SKU, o))
 	}
 }
 
-// needsPreview reports whether an order is looked at before it is proposed.
-func (h *simShard) needsPreview(o *order) bool {
+// needsPreview reports whether the leader predicts an order's outcome before proposing it.
+func (sh *simShard) needsPreview(o *order) bool {
 	for _, n := range o.needs {
-		if h.scheduler.Lined(n.SKU) || h.scarce.Has(n.SKU, h.w.now) || h.state.Available(n.SKU) < 5 {
+		if sh.scheduler.Lined(n.SKU) || sh.scarce.Has(n.SKU, sh.sim.now) || sh.state.Available(n.SKU) < 5 {
 			return true
 		}
 	}
 	return false
 }
 
-func (h *simShard) hasQueue(o *order) bool {
-	return slices.ContainsFunc(o.needs, func(n Need) bool { return h.scheduler.Lined(n.SKU) })
+func (sh *simShard) hasQueue(o *order) bool {
+	return slices.ContainsFunc(o.needs, func(n Need) bool { return sh.scheduler.Lined(n.SKU) })
 }
 
 // propose sends an order through the log.
-func (h *simShard) propose(o *order) {
-	scheduler := h.scheduler
-	h.w.after(o.drawCommitLatency(), o.label("is applied"), func() {
-		if h.drawDroppedCommand(scheduler) {
+func (sh *simShard) propose(o *order) {
+	scheduler := sh.scheduler
+	sh.sim.after(o.drawCommitLatency(), o.label("is applied"), func() {
+		if sh.drawDroppedCommand(scheduler) {
 			o.retry()
 			return
 		}
-		r := h.apply(o.command)
+		r := sh.apply(o.command)
 		o.recordApplied(r)
 		switch {
 		case len(r.Shortages) == 0:
 			o.onLogResult(r)
-		case scheduler != h.scheduler:
+		case scheduler != sh.scheduler:
 			o.retry()
 		default:
-			h.enqueue(o, o.recordShortage(r))
+			sh.enqueue(o, o.recordShortage(r))
 		}
-		h.scheduleStep()
+		sh.scheduleStep()
 	})
 }
 
-// enqueue puts an order into the lines.
-func (h *simShard) enqueue(o *order, policyUnchecked bool) {
-	id, ok := h.scheduler.Park(Arrival{
-		Request: o, Needs: o.needs, Blind: policyUnchecked, Parked: h.logTime(), At: h.w.now, Deadline: o.deadline, WaitUntil: o.waitUntil,
+// enqueue adds an order to the wait queues, or makes the client retry if they are full.
+func (sh *simShard) enqueue(o *order, policyUnchecked bool) {
+	id, ok := sh.scheduler.Park(Arrival{
+		Request: o, Needs: o.needs, Blind: policyUnchecked, Parked: sh.logTime(), At: sh.sim.now, Deadline: o.deadline, WaitUntil: o.waitUntil,
 	})
 	if !ok {
 		o.retry()
 		return
 	}
-	o.id, o.scheduler = id, h.scheduler
-	h.scheduleStep()
+	o.id, o.scheduler = id, sh.scheduler
+	sh.scheduleStep()
 }
 
-// scheduleStep does what the desk says, after the event at hand.
-func (h *simShard) scheduleStep() {
-	if h.stepScheduled {
+// scheduleStep schedules a step of the scheduler right after the current event, and executes its actions.
+func (sh *simShard) scheduleStep() {
+	if sh.stepScheduled {
 		return
 	}
-	h.stepScheduled = true
-	h.w.after(0, h.label("steps"), func() {
-		h.stepScheduled = false
-		actions, next := h.scheduler.Step(h.w.now)
-		if slices.ContainsFunc(h.scheduler.windows, func(w *pullWindow) bool { return len(w.backlog) > 0 }) {
-			h.w.counts.backlogs++
+	sh.stepScheduled = true
+	sh.sim.after(0, sh.label("steps"), func() {
+		sh.stepScheduled = false
+		actions, next := sh.scheduler.Step(sh.sim.now)
+		if slices.ContainsFunc(sh.scheduler.windows, func(sim *pullWindow) bool { return len(sim.backlog) > 0 }) {
+			sh.sim.counts.backlogs++
 		}
 		for _, a := range actions {
-			h.w.addTrace(func() string { return fmt.Sprintf("    shard %d: %s", h.shard, describeAction(a)) })
-			h.execute(a)
+			sh.sim.addTrace(func() string { return fmt.Sprintf("    shard %d: %s", sh.shard, describeAction(a)) })
+			sh.execute(a)
 		}
-		if !next.IsZero() && (h.nextStepAt.IsZero() || !h.nextStepAt.After(h.w.now) || next.Before(h.nextStepAt)) {
-			h.nextStepAt = next
-			h.w.after(max(0, next.Sub(h.w.now)), h.label("is woken"), h.scheduleStep)
+		if !next.IsZero() && (sh.nextStepAt.IsZero() || !sh.nextStepAt.After(sh.sim.now) || next.Before(sh.nextStepAt)) {
+			sh.nextStepAt = next
+			sh.sim.after(max(0, next.Sub(sh.sim.now)), sh.label("is woken"), sh.scheduleStep)
 		}
 	})
 }
@@ -254,37 +255,37 @@ func describeAction(a Action) string {
 	return fmt.Sprintf("%s %+v", kinds[a.Kind], a)
 }
 
-func (h *simShard) execute(a Action) {
+func (sh *simShard) execute(a Action) {
 	switch a.Kind {
 	case Propose:
-		h.proposeQueued(a.Request.(*order))
+		sh.proposeQueued(a.Request.(*order))
 	case Refuse:
-		h.rejectOrRecheck(a.Request.(*order), a)
+		sh.rejectOrRecheck(a.Request.(*order), a)
 	case Late:
 		a.Request.(*order).end(fmt.Sprintf("late, missing %v", a.Missing))
 	case Shed:
 		a.Request.(*order).retry()
 	case Look:
-		h.refreshView(a.SKU)
+		sh.refreshView(a.SKU)
 	case Unsound:
-		h.w.violation = "a picture is unsound"
+		sh.sim.violation = "a consistent view lacks units"
 	case Pull:
-		h.pull(a)
+		sh.pull(a)
 	}
 }
 
-// proposeQueued proposes an order whose units are here.
-func (h *simShard) proposeQueued(o *order) {
-	scheduler, id := h.scheduler, o.id
-	h.w.after(o.drawCommitLatency(), o.label("is applied again"), func() {
-		if h.drawDroppedCommand(scheduler) {
+// proposeQueued proposes a queued order whose units are in this shard.
+func (sh *simShard) proposeQueued(o *order) {
+	scheduler, id := sh.scheduler, o.id
+	sh.sim.after(o.drawCommitLatency(), o.label("is applied again"), func() {
+		if sh.drawDroppedCommand(scheduler) {
 			o.retry()
 			return
 		}
-		r := h.apply(o.command)
+		r := sh.apply(o.command)
 		o.recordApplied(r)
-		if scheduler != h.scheduler {
-			o.retry() // the term ended: nobody knows
+		if scheduler != sh.scheduler {
+			o.retry() // The term has ended, so the outcome is unknown.
 			return
 		}
 		if len(r.Shortages) > 0 {
@@ -294,78 +295,78 @@ func (h *simShard) proposeQueued(o *order) {
 			scheduler.Done(id)
 			o.onLogResult(r)
 		}
-		h.scheduleStep()
+		sh.scheduleStep()
 	})
 }
 
-// rejectOrRecheck ends an order, or proposes it once more if the log has something else to
-// say to it by now.
-func (h *simShard) rejectOrRecheck(o *order, a Action) {
+// rejectOrRecheck rejects an order as out of stock, or proposes it once more if the log may have a different
+// result.
+func (sh *simShard) rejectOrRecheck(o *order, a Action) {
 	if a.Unknown {
-		h.w.violation = fmt.Sprintf("order %d: %s is said to be unknown", o.number, a.SKU)
+		sh.sim.violation = fmt.Sprintf("order %d: %s is reported as not found, but it exists", o.number, a.SKU)
 	}
 	var p ledger.Preview
-	available := h.w.continuouslyAvailable(a.SKU, o)
-	if p.Read(o.command) && OnlyShort(p.Reserve(h.state, h.state.Now()), true) {
-		h.scarce.Add(a.SKU, h.w.now)
-		h.rejectForShortage(o, Need{a.SKU, a.Quantity}, available)
+	available := sh.sim.continuouslyAvailable(a.SKU, o)
+	if p.Read(o.command) && OnlyShort(p.Reserve(sh.state, sh.state.Now()), true) {
+		sh.scarce.Add(a.SKU, sh.sim.now)
+		sh.rejectForShortage(o, Need{a.SKU, a.Quantity}, available)
 		return
 	}
-	scheduler, command := h.scheduler, o.command
+	scheduler, command := sh.scheduler, o.command
 	if o.task != nil {
 		command = allocator.Left{SKU: a.SKU, Units: a.Units}.AppendTo(slices.Clip(command))
 	}
-	h.w.after(o.drawCommitLatency(), o.label("is applied at last"), func() {
-		if h.drawDroppedCommand(scheduler) {
+	sh.sim.after(o.drawCommitLatency(), o.label("is applied for a final check"), func() {
+		if sh.drawDroppedCommand(scheduler) {
 			o.retry()
 			return
 		}
-		r := h.apply(command)
+		r := sh.apply(command)
 		o.recordApplied(r)
 		switch {
-		case len(r.Shortages) > 0 && o.task != nil: // of another SKU by now
-			if scheduler == h.scheduler {
-				h.enqueue(o, o.recordShortage(r))
+		case len(r.Shortages) > 0 && o.task != nil: // The task is now short of a different SKU.
+			if scheduler == sh.scheduler {
+				sh.enqueue(o, o.recordShortage(r))
 			} else {
 				o.retry()
 			}
 		case len(r.Shortages) > 0, o.task != nil && r.Requested > 0 && !r.Replayed:
-			h.scarce.Add(a.SKU, h.w.now)
-			h.rejectForShortage(o, Need{a.SKU, a.Quantity}, available)
+			sh.scarce.Add(a.SKU, sh.sim.now)
+			sh.rejectForShortage(o, Need{a.SKU, a.Quantity}, available)
 		default:
 			o.onLogResult(r)
 		}
-		h.scheduleStep()
+		sh.scheduleStep()
 	})
 }
 
-// rejectForShortage ends an order without units, and checks that there were too few, that they
-// are not lacking for another reason, and that nothing was done for its key. stayed is
-// how many were there all the time until it was decided.
-func (h *simShard) rejectForShortage(o *order, n Need, available allocator.Quantity) {
+// rejectForShortage rejects an order as out of stock. It checks that there were too few units, that no other
+// rejection takes precedence, and that no attempt with the order's key took effect. available is the result of
+// continuouslyAvailable at the time of the decision.
+func (sh *simShard) rejectForShortage(o *order, n Need, available allocator.Quantity) {
 	if o.outcome == "" && o.firstAttempt().tookEffect() {
-		h.w.violation = o.label("was refused what its key has")()
+		sh.sim.violation = o.label("was rejected although an attempt with its key took effect")()
 	}
-	paused := func(n Need) bool { return h.state.Level(n.SKU).Policy.Paused }
+	paused := func(n Need) bool { return sh.state.Level(n.SKU).Policy.Paused }
 	if o.task == nil && slices.ContainsFunc(o.needs, paused) {
-		h.w.violation = o.label(fmt.Sprintf("was refused for lack of %s, while the sale is paused", n.SKU))()
+		sh.sim.violation = o.label(fmt.Sprintf("was rejected for a shortage of %s, want a rejection as paused", n.SKU))()
 	}
 	if available >= n.Quantity {
-		h.w.violation = fmt.Sprintf("order %d was refused %d units of %s, but there were %d all the time", o.number, n.Quantity, n.SKU, available)
+		sh.sim.violation = fmt.Sprintf("order %d was denied %d units of %s, but %d were available throughout",
+			o.number, n.Quantity, n.SKU, available)
 	}
-	h.reject(o, "refused")
+	sh.reject(o, "out of stock")
 }
 
-// reject ends an order with a refusal, which is the answer to all its attempts that are
-// under way here.
-func (h *simShard) reject(o *order, outcome string) {
+// reject ends an order with a rejection, which also applies to its other attempts in this shard.
+func (sh *simShard) reject(o *order, outcome string) {
 	if o.task != nil {
-		h.w.counts.tasksRejected++
+		sh.sim.counts.tasksRejected++
 	}
 	o.end(outcome)
 }
 
-// onLogResult ends an order that the log has an answer for.
+// onLogResult ends or redirects an order according to its result from the log.
 func (o *order) onLogResult(r allocator.Result) {
 	switch {
 	case o.task != nil:
@@ -394,12 +395,12 @@ func (o *order) end(outcome string) {
 		o.firstAttempt().rejected = true
 	}
 	if o.outcome == "" {
-		o.outcome, o.took = outcome, o.home.w.now.Sub(o.arrivedAt)
-		o.home.w.openOrders--
+		o.outcome, o.took = outcome, o.home.sim.now.Sub(o.arrivedAt)
+		o.home.sim.openOrders--
 	}
 }
 
-// finishAttempt gives the attempts that get the answer of this one.
+// finishAttempt ends the running attempt of a key, and returns the attempts that waited for it.
 func (o *order) finishAttempt() []*order {
 	if !o.isActiveAttempt {
 		return nil
@@ -408,18 +409,18 @@ func (o *order) finishAttempt() []*order {
 	return o.home.attempts.Answered(o.key)
 }
 
-// retry has the client ask again.
+// retry makes the client send the order again, unless it has abandoned the order.
 func (o *order) retry() {
 	o.scheduler = nil
 	for _, m := range o.finishAttempt() {
 		m.retry()
 	}
 	if o.abandoned {
-		o.end("nobody waits for it")
+		o.end("abandoned")
 		return
 	}
-	o.home.w.after(o.home.w.drawLatency(), o.label("comes again"), func() {
-		if !o.home.w.now.Before(o.deadline) {
+	o.home.sim.after(o.home.sim.drawLatency(), o.label("arrives again"), func() {
+		if !o.home.sim.now.Before(o.deadline) {
 			o.end("late")
 			return
 		}
@@ -427,167 +428,176 @@ func (o *order) retry() {
 	})
 }
 
-// changeLeader gives the shard another leader, with a new desk. Who was in line asks again.
-func (h *simShard) changeLeader() {
-	old := h.scheduler
-	h.newTerm()
+// changeLeader starts a new term with a new scheduler. The queued orders are retried.
+func (sh *simShard) changeLeader() {
+	old := sh.scheduler
+	sh.newTerm()
 	for _, r := range old.Close() {
 		if o := r.(*order); o.outcome == "" {
 			o.retry()
 		}
 	}
-	h.scheduleStep()
-	h.stepSender()
+	sh.scheduleStep()
+	sh.stepSender()
 }
 
-// stepSender does what the courier says.
-func (h *simShard) stepSender() {
-	sends, next := h.sender.Step(h.w.now)
+// stepSender runs one step of the outbox sender and starts its deliveries.
+func (sh *simShard) stepSender() {
+	sends, next := sh.sender.Step(sh.sim.now)
 	for _, s := range sends {
-		h.send(h.sender, s)
+		sh.send(sh.sender, s)
 	}
-	if !next.IsZero() && (!h.nextSendAt.After(h.w.now) || next.Before(h.nextSendAt)) {
-		h.nextSendAt = next
-		h.w.after(next.Sub(h.w.now), h.label("delivers again"), h.stepSender)
+	if !next.IsZero() && (!sh.nextSendAt.After(sh.sim.now) || next.Before(sh.nextSendAt)) {
+		sh.nextSendAt = next
+		sh.sim.after(next.Sub(sh.sim.now), sh.label("delivers again"), sh.stepSender)
 	}
 }
 
-// send takes one step of a delivery, the arrival perhaps twice, and says how it
-// ended to the courier that asked for it, if its term has not ended.
-func (h *simShard) send(c *outbox.Courier, s outbox.Send) {
-	at, name := h.w.shards[s.To], func() string { return fmt.Sprintf("units arrive at shard %d from shard %d", s.To, h.shard) }
+// send simulates one delivery or acknowledgement, which may be lost or duplicated. It reports the outcome to the
+// sender, unless that sender's term has ended.
+func (sh *simShard) send(c *outbox.Courier, s outbox.Send) {
+	at, name := sh.sim.shards[s.To], func() string { return fmt.Sprintf("units arrive at shard %d from shard %d", s.To, sh.shard) }
 	if s.Ack {
-		at, name = h, func() string { return fmt.Sprintf("shard %d forgets what arrived at shard %d", h.shard, s.To) }
+		at, name = sh, func() string { return fmt.Sprintf("shard %d acknowledges the delivery to shard %d", sh.shard, s.To) }
 	}
 	end := func(in time.Duration, what string, how func()) {
-		h.w.after(in, h.label(what), func() {
-			if c == h.sender {
+		sh.sim.after(in, sh.label(what), func() {
+			if c == sh.sender {
 				how()
-				h.stepSender()
+				sh.stepSender()
 			}
 		})
 	}
-	failed := func() { c.Failed(h.w.now, s) }
-	if h.w.rand.Float64() < h.w.plan.duplicateDelivery {
-		h.w.after(h.w.randomDuration(100*time.Millisecond), name, func() { at.apply(s.Command); at.scheduleStep() })
+	failed := func() { c.Failed(sh.sim.now, s) }
+	if sh.sim.rand.Float64() < sh.sim.plan.duplicateDelivery {
+		sh.sim.after(sh.sim.randomDuration(100*time.Millisecond), name, func() {
+			at.apply(s.Command)
+			at.scheduleStep()
+		})
 	}
-	if !s.Ack && (h.w.drawLoss() || h.w.dead[s.To]) {
-		end(h.w.randomDuration(20*time.Millisecond), "gives up a delivery", failed)
+	if !s.Ack && (sh.sim.drawLoss() || sh.sim.dead[s.To]) {
+		end(sh.sim.randomDuration(20*time.Millisecond), "gives up a delivery", failed)
 		return
 	}
-	h.w.after(h.w.drawLatency(), name, func() {
-		if s.Ack && c != h.sender && h.w.rand.Float64() < h.w.plan.drop {
+	sh.sim.after(sh.sim.drawLatency(), name, func() {
+		if s.Ack && c != sh.sender && sh.sim.rand.Float64() < sh.sim.plan.drop {
 			return
 		}
 		if !s.Ack {
 			at.announceTransfer(s.Command)
-			if h.w.drawLoss() { // in the log
-				end(h.w.randomDuration(20*time.Millisecond), "gives up a delivery", failed)
+			if sh.sim.drawLoss() { // The log entry is lost.
+				end(sh.sim.randomDuration(20*time.Millisecond), "gives up a delivery", failed)
 				return
 			}
 		}
 		r := at.apply(s.Command)
 		at.scheduleStep()
 		switch {
-		case h.w.drawLoss(), r.Code != allocator.CodeOK:
-			end(h.w.randomDuration(20*time.Millisecond), "gives up a delivery", failed)
+		case sh.sim.drawLoss(), r.Code != allocator.CodeOK:
+			end(sh.sim.randomDuration(20*time.Millisecond), "gives up a delivery", failed)
 		case s.Ack:
 			end(0, "has delivered", func() { c.Acked(s.To, r.Through) })
 		default:
-			end(h.w.drawLatency(), "hears of an arrival", func() { c.Taken(s.To, r.Through) })
+			end(sh.sim.drawLatency(), "gets the response to a delivery", func() { c.Taken(s.To, r.Through) })
 		}
 	})
 }
 
-// announceTransfer tells the desk of units that are on their way into the log.
-func (h *simShard) announceTransfer(command []byte) {
+// announceTransfer reports the units of a proposed TransferIn to the scheduler.
+func (sh *simShard) announceTransfer(command []byte) {
 	cmd, _ := allocator.DecodeCommand(command)
 	in := cmd.(*allocator.TransferIn)
 	for _, m := range in.Messages {
-		h.scheduler.Arriving(m.SKU, in.From, m.Quantity)
+		sh.scheduler.Arriving(m.SKU, in.From, m.Quantity)
 	}
-	h.scheduleStep()
+	sh.scheduleStep()
 }
 
-// pull asks another shard, whose leader decides what it yields.
-func (h *simShard) pull(a Action) {
-	scheduler := h.scheduler
+// pull requests units from another shard, whose leader decides how many to grant.
+func (sh *simShard) pull(a Action) {
+	scheduler := sh.scheduler
 	outcome := func(in time.Duration, units allocator.Quantity) {
-		h.w.after(in, func() string { return fmt.Sprintf("shard %d is granted %d by shard %d", h.shard, units, a.Giver) }, func() {
+		sh.sim.after(in, func() string { return fmt.Sprintf("shard %d is granted %d by shard %d", sh.shard, units, a.Giver) }, func() {
 			if in >= simPullTimeout {
-				scheduler.Unanswered(h.w.now, a.Giver)
+				scheduler.Unanswered(sh.sim.now, a.Giver)
 			}
-			scheduler.Granted(h.w.now, a.SKU, a.Giver, units)
-			h.scheduleStep()
+			scheduler.Granted(sh.sim.now, a.SKU, a.Giver, units)
+			sh.scheduleStep()
 		})
 	}
-	if h.w.drawLoss() || h.w.dead[a.Giver] {
-		outcome(h.w.randomDuration(simPullTimeout), 0)
+	if sh.sim.drawLoss() || sh.sim.dead[a.Giver] {
+		outcome(sh.sim.randomDuration(simPullTimeout), 0)
 		return
 	}
-	donor := h.w.shards[a.Giver]
-	h.w.after(h.w.drawLatency(), func() string { return fmt.Sprintf("shard %d is asked by shard %d", a.Giver, h.shard) }, func() {
-		grant, ok := donor.scheduler.Give(Asked{SKU: a.SKU, By: h.shard, Open: a.Open, Claims: a.Claims})
+	donor := sh.sim.shards[a.Giver]
+	sh.sim.after(sh.sim.drawLatency(), func() string {
+		return fmt.Sprintf("shard %d is asked by shard %d",
+			a.Giver, sh.shard)
+	}, func() {
+		grant, ok := donor.scheduler.Give(Asked{SKU: a.SKU, By: sh.shard, Open: a.Open, Claims: a.Claims})
 		if grant > a.Quantity {
-			h.w.counts.extraGrants++
+			sh.sim.counts.extraGrants++
 		}
 		if !ok {
-			outcome(h.w.drawLatency(), 0)
+			outcome(sh.sim.drawLatency(), 0)
 			return
 		}
-		if grant > 0 && !donor.state.HasExchanged(a.SKU, h.shard) {
+		if grant > 0 && !donor.state.HasExchanged(a.SKU, sh.shard) {
 			donor.queueDistribution(a.SKU)
 		}
-		out := (&allocator.TransferOut{SKU: a.SKU, To: h.shard, Quantity: grant, Open: a.Open}).AppendTo(nil)
-		h.w.after(h.w.drawLatency(), func() string { return fmt.Sprintf("shard %d sends to shard %d", a.Giver, h.shard) }, func() {
+		out := (&allocator.TransferOut{SKU: a.SKU, To: sh.shard, Quantity: grant, Open: a.Open}).AppendTo(nil)
+		sh.sim.after(sh.sim.drawLatency(), func() string {
+			return fmt.Sprintf("shard %d sends to shard %d",
+				a.Giver, sh.shard)
+		}, func() {
 			r := donor.apply(out)
 			donor.scheduleStep()
 			if r.Granted > 0 {
-				h.w.transfers[a.SKU]++
+				sh.sim.transfers[a.SKU]++
 			}
-			if h.w.drawLoss() {
+			if sh.sim.drawLoss() {
 				outcome(simPullTimeout, 0)
 				return
 			}
-			outcome(h.w.drawLatency(), r.Granted)
+			outcome(sh.sim.drawLatency(), r.Granted)
 		})
 	})
 }
 
-// refreshView takes a picture: of the levels if they are fresh, else by asking.
-func (h *simShard) refreshView(sku allocator.SKU) {
-	scheduler := h.scheduler
-	if cut, asOf, ok := h.Cut(sku); ok && h.w.now.Sub(asOf) <= UsefulPictureAge {
-		h.w.after(0, h.label("looks at levels"), func() {
-			scheduler.Picture(sku, asOf, cut, nil, Current(cut, h.shard, h.state.Applied()))
-			h.scheduleStep()
+// refreshView gives the scheduler a view from the cached levels if they are recent, and otherwise starts a read.
+func (sh *simShard) refreshView(sku allocator.SKU) {
+	scheduler := sh.scheduler
+	if cut, asOf, ok := sh.Cut(sku); ok && sh.sim.now.Sub(asOf) <= UsefulPictureAge {
+		sh.sim.after(0, sh.label("uses cached levels"), func() {
+			scheduler.Picture(sku, asOf, cut, nil, Current(cut, sh.shard, sh.state.Applied()))
+			sh.scheduleStep()
 		})
 		return
 	}
-	h.read(sku)
+	sh.read(sku)
 }
 
 // read simulates a batched linearizable read, which waits for its batch and reads each shard at a different moment.
-// If a shard is slow, the desk first gets a picture without that shard, and the complete picture later.
-func (h *simShard) read(sku allocator.SKU) {
-	scheduler := h.scheduler
-	batching := h.w.randomDuration(h.w.plan.maxDelay)
-	began := h.w.now.Add(batching)
-	reports := make([]*allocator.BucketReport, h.activeShards)
+// If a shard is slow, the scheduler first gets a view without that shard, and the complete view later.
+func (sh *simShard) read(sku allocator.SKU) {
+	scheduler := sh.scheduler
+	batching := sh.sim.randomDuration(sh.sim.plan.maxDelay)
+	began := sh.sim.now.Add(batching)
+	reports := make([]*allocator.BucketReport, sh.activeShards)
 	var slowest time.Duration
-	for i, other := range h.w.shards[:h.activeShards] {
-		if h.w.dead[other.shard] {
+	for i, other := range sh.sim.shards[:sh.activeShards] {
+		if sh.sim.dead[other.shard] {
 			continue
 		}
-		latency := h.w.drawLatency()
-		if h.w.drawLoss() {
-			if h.w.rand.IntN(4) > 0 {
+		latency := sh.sim.drawLatency()
+		if sh.sim.drawLoss() {
+			if sh.sim.rand.IntN(4) > 0 {
 				continue
 			}
-			latency += h.w.randomDuration(2 * simPullTimeout)
+			latency += sh.sim.randomDuration(2 * simPullTimeout)
 		}
 		slowest = max(slowest, latency)
-		h.w.after(batching+latency, other.label("is looked at"), func() {
+		sh.sim.after(batching+latency, other.label("is read"), func() {
 			report := other.state.Level(sku)
 			reports[i] = &report
 		})
@@ -602,29 +612,29 @@ func (h *simShard) read(sku allocator.SKU) {
 		}
 		return cut, missing
 	}
-	duration := slowest + h.w.drawLatency()
-	h.w.after(batching+min(duration, simPullTimeout), h.label("has looked"), func() {
+	duration := slowest + sh.sim.drawLatency()
+	sh.sim.after(batching+min(duration, simPullTimeout), sh.label("finishes a read"), func() {
 		cut, missing := collect()
-		scheduler.Picture(sku, began, cut, missing, Current(cut, h.shard, h.state.Applied()))
-		h.scheduleStep()
+		scheduler.Picture(sku, began, cut, missing, Current(cut, sh.shard, sh.state.Applied()))
+		sh.scheduleStep()
 	})
 	if duration <= simPullTimeout {
 		return
 	}
-	h.w.after(batching+duration, h.label("completes a slow read"), func() {
+	sh.sim.after(batching+duration, sh.label("completes a slow read"), func() {
 		if cut, missing := collect(); len(missing) == 0 {
-			h.w.counts.lateReads++
-			scheduler.CompletePicture(sku, began, cut, Current(cut, h.shard, h.state.Applied()))
-			h.scheduleStep()
+			sh.sim.counts.lateReads++
+			scheduler.CompletePicture(sku, began, cut, Current(cut, sh.shard, sh.state.Applied()))
+			sh.scheduleStep()
 		}
 	})
 }
 
 // Cut implements Levels.
-func (h *simShard) Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, ok bool) {
-	asOf = h.w.now
-	for i := range h.activeShards {
-		l, ok := h.levels[allocator.ShardID(i)]
+func (sh *simShard) Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, ok bool) {
+	asOf = sh.sim.now
+	for i := range sh.activeShards {
+		l, ok := sh.levels[allocator.ShardID(i)]
 		if !ok {
 			return nil, asOf, false
 		}
@@ -637,33 +647,33 @@ func (h *simShard) Cut(sku allocator.SKU) (cut allocator.Cut, asOf time.Time, ok
 }
 
 // SoldOut implements Levels.
-func (h *simShard) SoldOut(sku allocator.SKU, units allocator.Quantity) bool {
-	cut, asOf, ok := h.Cut(sku)
-	return ok && h.w.now.Sub(asOf) <= MaxPictureAge && cut.Final() && cut.Units() < units
+func (sh *simShard) SoldOut(sku allocator.SKU, units allocator.Quantity) bool {
+	cut, asOf, ok := sh.Cut(sku)
+	return ok && sh.sim.now.Sub(asOf) <= MaxPictureAge && cut.Final() && cut.Units() < units
 }
 
-// publishLevels tells all shards what this one has, again and again.
-func (h *simShard) publishLevels() {
-	l := publishedLevels{h.w.now, map[allocator.SKU]allocator.BucketReport{}, map[allocator.SKU]ledger.LevelMark{}}
-	for _, sku := range h.w.skus {
-		r := h.state.Level(sku)
-		r.Rate = h.w.rates[h.shard]
-		l.reports[sku], l.marks[sku] = r, h.state.LevelMark(sku)
+// publishLevels sends this shard's levels to all shards, and schedules the next update.
+func (sh *simShard) publishLevels() {
+	l := publishedLevels{sh.sim.now, map[allocator.SKU]allocator.BucketReport{}, map[allocator.SKU]ledger.LevelMark{}}
+	for _, sku := range sh.sim.skus {
+		r := sh.state.Level(sku)
+		r.Rate = sh.sim.rates[sh.shard]
+		l.reports[sku], l.marks[sku] = r, sh.state.LevelMark(sku)
 	}
-	for _, o := range h.w.shards {
-		lag := h.w.drawLatency()
-		if h.w.rand.IntN(4) == 0 {
-			lag += h.w.randomDuration(maxLevelLag)
+	for _, o := range sh.sim.shards {
+		lag := sh.sim.drawLatency()
+		if sh.sim.rand.IntN(4) == 0 {
+			lag += sh.sim.randomDuration(maxLevelLag)
 		}
-		h.w.after(lag, h.label("has told levels"), func() {
-			before := o.levels[h.shard]
+		sh.sim.after(lag, sh.label("delivers its levels"), func() {
+			before := o.levels[sh.shard]
 			if before.at.After(l.at) {
 				return
 			}
 			now := publishedLevels{l.at, maps.Clone(l.reports), l.marks}
-			o.levels[h.shard] = now
-			for _, sku := range h.w.skus {
-				if before.marks[sku] == l.marks[sku] { // then it is not sent
+			o.levels[sh.shard] = now
+			for _, sku := range sh.sim.skus {
+				if before.marks[sku] == l.marks[sku] { // An unchanged report is not sent.
 					now.reports[sku] = before.reports[sku]
 					continue
 				}
@@ -672,10 +682,10 @@ func (h *simShard) publishLevels() {
 			o.scheduleStep()
 		})
 	}
-	h.w.after(time.Millisecond+h.w.randomDuration(levelInterval), h.label("tells levels"), h.publishLevels)
+	sh.sim.after(time.Millisecond+sh.sim.randomDuration(levelInterval), sh.label("publishes its levels"), sh.publishLevels)
 }
 
-// quantityBetween draws a quantity.
+// quantityBetween returns a function that draws a quantity from low to high, inclusive.
 func quantityBetween(low, high allocator.Quantity) func(r *rand.Rand) allocator.Quantity {
 	return func(r *rand.Rand) allocator.Quantity { return low + allocator.Quantity(r.Int64N(int64(high-low+1))) }
 }

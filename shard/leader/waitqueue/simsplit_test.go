@@ -5,72 +5,74 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// What a split adds to a simulated cluster. Shard 0 sells alone, until one entry in its log has all shards sell. The
-// other leaders and the routers hear of it later.
+// This file simulates a cluster split. Shard 0 is the only active shard until one entry in its log activates all
+// shards. The other leaders and the routers learn of the split later.
 
-// split applies that entry.
-func (w *simulation) split() {
-	first := w.shards[0]
-	first.log.entries = append(first.log.entries, logEntry{activeShards: w.plan.shards})
-	first.state.Split(w.plan.shards)
-	w.activeShards = w.plan.shards
-	w.counts.splits++
-	for _, h := range w.shards {
-		w.after(w.randomDuration(maxLevelLag), h.label("hears of the split"), func() {
-			h.activeShards = w.activeShards
-			if w.rand.IntN(3) > 0 { // else its node has no replica of shard 0
-				h.shard0Replica = first.replay()
+// split applies the log entry that activates all shards.
+func (sim *simulation) split() {
+	first := sim.shards[0]
+	first.log.entries = append(first.log.entries, logEntry{activeShards: sim.plan.shards})
+	first.state.Split(sim.plan.shards)
+	sim.activeShards = sim.plan.shards
+	sim.counts.splits++
+	for _, sh := range sim.shards {
+		sim.after(sim.randomDuration(maxLevelLag), sh.label("learns of the split"), func() {
+			sh.activeShards = sim.activeShards
+			if sim.rand.IntN(3) > 0 { // Otherwise its node has no replica of shard 0.
+				sh.shard0Replica = first.replay()
 			}
 		})
 	}
 }
 
-// route is the shard to which a router sends a reservation.
-func (w *simulation) route(o *order) *simShard {
-	if w.plan.split && (w.activeShards == 1 || w.rand.IntN(2) == 0) { // the router has not heard of it
-		return w.shards[0]
+// route returns the shard to which a router sends a reservation.
+func (sim *simulation) route(o *order) *simShard {
+	if sim.plan.split && (sim.activeShards == 1 || sim.rand.IntN(2) == 0) { // The router has not learned of the split.
+		return sim.shards[0]
 	}
-	return w.shards[o.homeAfterSplit()]
+	return sim.shards[o.homeAfterSplit()]
 }
 
-// homeAfterSplit is the shard that decides an order if shard 0 does not, for what it had before.
+// homeAfterSplit returns an order's home shard when all shards are active. Shard 0 still decides the orders of keys
+// and buyers that it already knows.
 func (o *order) homeAfterSplit() allocator.ShardID {
-	return allocator.Home(o.key, o.buyer, o.home.w.plan.shards)
+	return allocator.Home(o.key, o.buyer, o.home.sim.plan.shards)
 }
 
-// checkHomeAfterSplit reports whether another shard decides a reservation, and which, as shard/leader/split.go does.
-func (h *simShard) checkHomeAfterSplit(o *order, cleared bool) (to allocator.ShardID, moved bool) {
+// checkHomeAfterSplit reports whether a reservation must be redirected, and to which shard, as
+// shard/leader/split.go does.
+func (sh *simShard) checkHomeAfterSplit(o *order, cleared bool) (to allocator.ShardID, moved bool) {
 	switch {
 	case cleared:
-	case int(h.shard) >= h.activeShards:
-		return h.shard, true // later
-	case h.w.plan.split && h.activeShards > 1:
-		return Moved(h.shard, func(look func(*ledger.State)) { look(h.state) }, h.readShard0, o.command)
+	case int(sh.shard) >= sh.activeShards:
+		return sh.shard, true // Retry here later.
+	case sh.sim.plan.split && sh.activeShards > 1:
+		return Moved(sh.shard, func(look func(*ledger.State)) { look(sh.state) }, sh.readShard0, o.command)
 	}
 	return 0, false
 }
 
-// readShard0 is the Former of a home: a replica that is as old as the day on which it heard of the split.
-func (h *simShard) readShard0(look func(*ledger.State)) bool {
-	if h.shard0Replica != nil {
-		look(h.shard0Replica)
+// readShard0 is the shard's Shard0Reader. Its replica has not advanced since the shard learned of the split.
+func (sh *simShard) readShard0(read func(*ledger.State)) bool {
+	if sh.shard0Replica != nil {
+		read(sh.shard0Replica)
 	}
-	return h.shard0Replica != nil
+	return sh.shard0Replica != nil
 }
 
-// redirect sends an order on to the shard that decides it.
+// redirect makes the client retry an order at another shard.
 func (o *order) redirect(to allocator.ShardID) {
-	w, from := o.home.w, o.home
-	w.counts.moved++
+	sim, from := o.home.sim, o.home
+	sim.counts.moved++
 	o.retry()
-	o.home, o.cleared = w.shards[to], from.shard == 0
+	o.home, o.cleared = sim.shards[to], from.shard == 0
 }
 
-// applyAtHome has a reservation's request go through the log of the shard that decides it.
+// applyAtHome applies a duplicate of a reservation, and follows redirects to the shard that decides it.
 func (o *order) applyAtHome(at *simShard, cleared bool) {
 	to, moved := at.checkHomeAfterSplit(o, cleared)
 	if !moved {
-		o.rejected = false // after a refusal it is a new request, as in receive, however long it was on its way
+		o.rejected = false // After a rejection, the duplicate is a new request, as in receive.
 		r := at.apply(o.command)
 		at.scheduleStep()
 		if r.Code != allocator.CodeMoved {
@@ -79,17 +81,18 @@ func (o *order) applyAtHome(at *simShard, cleared bool) {
 		}
 		to = o.homeAfterSplit()
 	}
-	w := at.w
-	w.after(w.drawLatency(), o.label("is sent on"), func() { o.applyAtHome(w.shards[to], at.shard == 0) })
+	sim := at.sim
+	sim.after(sim.drawLatency(), o.label("is redirected"), func() { o.applyAtHome(sim.shards[to], at.shard == 0) })
 }
 
-// hasBuyerMoved reports whether a buyer has moved away from this shard, so that nothing counts for him here any more.
-func (h *simShard) hasBuyerMoved(o *order) bool {
-	if h.shard != 0 || h.w.activeShards == 1 || !h.w.plan.split || o.homeAfterSplit() == 0 {
+// hasBuyerMoved reports whether a split has moved an order's buyer away from this shard, so that the shard no
+// longer counts units for that buyer.
+func (sh *simShard) hasBuyerMoved(o *order) bool {
+	if sh.shard != 0 || sh.sim.activeShards == 1 || !sh.sim.plan.split || o.homeAfterSplit() == 0 {
 		return false
 	}
-	for _, sku := range h.w.skus {
-		if h.buyerUnits(o, sku) > 0 {
+	for _, sku := range sh.sim.skus {
+		if sh.buyerUnits(o, sku) > 0 {
 			return false
 		}
 	}

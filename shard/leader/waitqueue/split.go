@@ -5,17 +5,27 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// Former looks at a replica of shard 0 that is at hand. False: there is none that has applied the split.
-type Former func(look func(*ledger.State)) bool
+// Shard0Reader calls read with the state of this node's replica of shard 0. It returns false, and does not call read,
+// if the node has no such replica or the replica has not applied the cluster split.
+type Former func(read func(*ledger.State)) bool
 
-// Moved reports whether another shard decides a reservation since the cluster was split (allocator/ledger/split.go has the
-// rule), and which. Shard 0 knows that itself. Another one asks a replica of shard 0, which costs little; without one
-// shard 0's leader shall say it. own looks at the state of the shard that asks.
-func Moved(shard allocator.ShardID, readLocal func(look func(*ledger.State)), readShard0 Former, command []byte) (home allocator.ShardID, moved bool) {
-	decidedHere, staysAtShard0 := true, true
+// HomeAfterSplit reports whether a shard must redirect a reservation after a cluster split, and to which shard. The
+// rule is in allocator/ledger/split.go. readLocal reads the state of the shard that received the reservation.
+//
+// Shard 0 decides from its own state. Any other shard consults this node's replica of shard 0, which is cheap. If that
+// replica says that the reservation stays with shard 0, or if there is no replica, the shard redirects the reservation
+// to shard 0, unless it already has a record of the key.
+func Moved(
+	shard allocator.ShardID, readLocal func(read func(*ledger.State)), readShard0 Former, command []byte,
+) (home allocator.ShardID, moved bool) {
+	decidedHere := true
 	if shard == 0 {
 		readLocal(func(st *ledger.State) { decidedHere, home = st.Decides(command) })
-	} else if !readShard0(func(st *ledger.State) { staysAtShard0, _ = st.Decides(command) }) || staysAtShard0 {
+		return home, !decidedHere
+	}
+	staysAtShard0 := true
+	hasReplica := readShard0(func(st *ledger.State) { staysAtShard0, _ = st.Decides(command) })
+	if !hasReplica || staysAtShard0 {
 		readLocal(func(st *ledger.State) { decidedHere = st.KnowsKey(command) })
 	}
 	return home, !decidedHere

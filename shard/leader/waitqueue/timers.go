@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// timer is a moment at which something is due: the end of an entry's time, or
-// the next look for a line.
+// timer marks a time at which the scheduler must act. It belongs either to an entry, whose deadline or wait ends,
+// or to a queue, which must be served again.
 type timer struct {
 	at      time.Time
 	entryID ID
-	queue   *queue // nil: it is an entry's
+	queue   *queue // nil if the timer belongs to an entry
 }
 
-// timerHeap is a heap by time.
+// timerHeap is a min-heap of timers, ordered by time.
 type timerHeap []timer
 
 func (h timerHeap) Len() int           { return len(h) }
@@ -32,7 +32,8 @@ func (h *timerHeap) Pop() any {
 
 func (h *timerHeap) add(x timer) { heap.Push(h, x) }
 
-// fireDueTimers deals with what is due.
+// fireDueTimers times out the entries whose deadline has passed, and marks the queues of the other due timers as
+// dirty.
 func (s *Desk) fireDueTimers(now time.Time) {
 	for len(s.timers) > 0 && !s.timers[0].at.After(now) {
 		due := heap.Pop(&s.timers).(timer)
@@ -44,7 +45,7 @@ func (s *Desk) fireDueTimers(now time.Time) {
 		}
 		switch e := s.entries[due.entryID]; {
 		case e == nil || e.proposed:
-		case now.Before(e.Deadline): // it need not wait for units to come back any more
+		case now.Before(e.Deadline): // The entry's wait for stock has ended.
 			s.markQueuesDirty(e)
 		default:
 			s.timeOut(e)
@@ -52,8 +53,8 @@ func (s *Desk) fireDueTimers(now time.Time) {
 	}
 }
 
-// nextTimer is when the next one rings; zero: none will. Those of entries and
-// lines that are gone are dropped on the way.
+// nextTimer returns when the next timer fires, or the zero time if there is none. It discards leading timers whose
+// entry or queue has been removed.
 func (s *Desk) nextTimer() time.Time {
 	for len(s.timers) > 0 {
 		top := s.timers[0]

@@ -9,48 +9,50 @@ import (
 )
 
 const (
-	// MaxPictureAge is how old a picture may be for a refusal to rest on it, unless it was taken after
-	// the request came: then it is good at any age.
+	// MaxViewAgeToReject is the maximum age of a stock view that justifies a rejection. A view that was read after
+	// the request arrived, and after its long wait ended, justifies one at any age.
 	MaxPictureAge = allocator.MaxCutAge * time.Millisecond
 
-	// UsefulPictureAge is how old a picture may be for choosing whom to ask for units. A giver that has
-	// no more says so.
+	// MaxViewAgeToPull is the maximum age of a stock view that is used to choose donors. A stale view does little
+	// harm, because a donor that has run out grants nothing.
 	UsefulPictureAge = 250 * time.Millisecond
 
-	// A look that changed nothing is repeated after a pause that grows between
-	// these bounds.
+	// A read that made no progress is repeated after a pause that doubles from minReadPause to maxReadPause.
 	minReadPause = time.Millisecond
 	maxReadPause = 50 * time.Millisecond
 
-	// idleReadPause is the pause between looks for entries that only wait for units to come back. Changed
-	// normally tells when some have.
+	// idleReadPause is the pause between reads if all entries are in a long wait. It is a fallback, because
+	// OnLevelChanged normally reports new stock.
 	idleReadPause = 250 * time.Millisecond
 
-	// maxBackoffAfterJoin bounds how many of the useless looks count when somebody joins the line.
+	// maxBackoffAfterJoin caps readSchedule.fruitlessCount when an entry joins the queue, so that the new entry
+	// does not inherit a long pause.
 	maxBackoffAfterJoin = 3
 )
 
-// stockView is what all shards had of a SKU at some time.
+// stockView is the result of reading a SKU's stock in all shards.
 type stockView struct {
-	cut           allocator.Cut // nil: none was taken yet
+	cut           allocator.Cut // nil if no shard has been read
 	missingShards []allocator.ShardID
-	asOf          time.Time // nothing that was answered before is missing in it
-	canReject     bool      // a refusal may rest on it
-	justArrived   bool      // the queue has not been served since the picture arrived
+	asOf          time.Time // The view includes everything that was acknowledged before this time.
+	canReject     bool      // The view may justify a rejection.
+	justArrived   bool      // The queue has not been served since the view arrived.
 }
 
-// readSchedule says when the next picture is due.
+// readSchedule determines when a queue next reads the stock of all shards.
 type readSchedule struct {
-	inProgress     bool      // one is being taken
-	startedAt      time.Time // when the last one was begun
-	levelChanged   bool      // something has changed elsewhere since
-	timerAt        time.Time // when the next one is due, if an alarm is set for it
-	fruitlessCount int       // looks and proposals in a row that got nobody further
+	inProgress     bool      // A read has no result yet.
+	startedAt      time.Time // when the last read started
+	levelChanged   bool      // Another shard's level has changed since the last read started.
+	timerAt        time.Time // the time of the last timer that was set for a read
+	fruitlessCount int       // consecutive reads and proposals that served no entry
 }
 
-// Picture answers a Look with what the shards had at asOf, and which did not answer. final says whether
-// a refusal may rest on it.
-func (s *Desk) Picture(sku allocator.SKU, asOf time.Time, cut allocator.Cut, missing []allocator.ShardID, canReject bool) {
+// OnRead reports the result of an ActionRead. cut has the stock of the responding shards as of asOf, and missing
+// lists the other shards. canReject says whether the result may justify a rejection.
+func (s *Desk) Picture(
+	sku allocator.SKU, asOf time.Time, cut allocator.Cut, missing []allocator.ShardID, canReject bool,
+) {
 	q := s.queues[sku]
 	if q == nil {
 		return
@@ -60,8 +62,8 @@ func (s *Desk) Picture(sku allocator.SKU, asOf time.Time, cut allocator.Cut, mis
 	q.setView(stockView{cut: cut, missingShards: missing, asOf: asOf, canReject: canReject})
 }
 
-// CompletePicture reports the full result of a Look for which Picture has already reported missing shards. It has no
-// effect if the queue has received a complete picture in the meantime.
+// OnLateRead reports the full result of an ActionRead for which OnRead has already reported missing shards. It has
+// no effect if the queue has received a complete view in the meantime.
 func (s *Desk) CompletePicture(sku allocator.SKU, asOf time.Time, cut allocator.Cut, canReject bool) {
 	if q := s.queues[sku]; q != nil && len(q.view.missingShards) > 0 {
 		q.setView(stockView{cut: cut, asOf: asOf, canReject: canReject})
@@ -79,7 +81,8 @@ func (q *queue) setView(view stockView) {
 	q.scheduler.markDirty(q)
 }
 
-// totalUnits is how many there are for sale or on their way, as far as is known.
+// totalUnits returns the available units of all shards, including units in transit. If the view is incomplete or
+// inconsistent, it proves no upper bound, and totalUnits returns the largest possible quantity.
 func (v *stockView) totalUnits() allocator.Quantity {
 	if v.cut == nil || len(v.missingShards) > 0 || !v.cut.Consistent() {
 		return math.MaxInt64
@@ -87,7 +90,8 @@ func (v *stockView) totalUnits() allocator.Quantity {
 	return v.cut.Units()
 }
 
-// hasLostUnits reports whether units are missing in a picture that should have them all.
+// hasLostUnits reports whether a complete and consistent view accounts for fewer units than the SKU was stocked
+// with, which must never happen.
 func (v *stockView) hasLostUnits() bool {
 	if len(v.missingShards) > 0 || !v.cut.Consistent() {
 		return false
@@ -99,8 +103,8 @@ func (v *stockView) hasLostUnits() bool {
 	return v.cut.OnHand() < stocked
 }
 
-// provesSKUAbsent reports whether there is no such SKU. Its anchor alone knows that, and no
-// other shard needs to answer.
+// provesSKUAbsent reports whether the view shows that the SKU does not exist. The anchor's report is enough for
+// that, so other shards may be missing.
 func (v *stockView) provesSKUAbsent(sku allocator.SKU, shards int) bool {
 	anchor := v.cut.Of(allocator.Anchor(sku, shards))
 	return anchor != nil && !anchor.Known && !v.cut.Known()
@@ -111,22 +115,27 @@ func (v *stockView) hasBucket(shard allocator.ShardID) bool {
 	return r != nil && r.Known
 }
 
-// isUsableForPulls reports whether the picture is recent enough to choose shards to pull from. A picture that has just arrived
-// always is, because another read would take just as long.
+// isUsableForPulls reports whether the view is recent enough to choose donors. A view that has just arrived always
+// is, because another read would take just as long.
 func (v *stockView) isUsableForPulls(now time.Time) bool {
 	return v.cut != nil && (v.justArrived || now.Sub(v.asOf) <= UsefulPictureAge)
 }
 
-// canRejectEntry reports whether an entry may be refused by the picture: it is fresh, or was taken after the
-// request came and its wait was over.
+// canRejectEntry reports whether the view may justify rejecting an entry. The view must either be fresh, or have been
+// read after the entry arrived and after its long wait ended.
 func (v *stockView) canRejectEntry(e *entry, now time.Time) bool {
-	return v.canReject && (now.Sub(v.asOf) <= MaxPictureAge || !v.asOf.Before(e.At) && !v.asOf.Before(e.WaitUntil))
+	if !v.canReject {
+		return false
+	}
+	return now.Sub(v.asOf) <= MaxPictureAge || !v.asOf.Before(e.At) && !v.asOf.Before(e.WaitUntil)
 }
 
-// scheduleRead has a new picture taken if somebody needs one, now or after a pause.
+// scheduleRead starts a read of all shards if an entry lacks units of this SKU. If the pause since the last read
+// has not passed, it sets a timer instead.
 func (q *queue) scheduleRead(urgent bool, now time.Time) {
 	reads := &q.reads
-	lacksUnits := func(e *entry) bool { return !e.proposed && !e.positionIn(q).coveredLocally } // else a cart waits for another SKU
+	// A cart that has its units of this SKU is waiting for a different SKU, and needs no read of this one.
+	lacksUnits := func(e *entry) bool { return !e.proposed && !e.positionIn(q).coveredLocally }
 	if reads.inProgress || !slices.ContainsFunc(q.entries, lacksUnits) {
 		return
 	}
@@ -139,12 +148,14 @@ func (q *queue) scheduleRead(urgent bool, now time.Time) {
 		}
 		return
 	}
-	reads.inProgress, reads.startedAt, reads.levelChanged = true, now, false
+	reads.inProgress = true
+	reads.startedAt = now
+	reads.levelChanged = false
 	q.scheduler.emit(Action{Kind: Look, SKU: q.sku})
 }
 
-// readPause is the least time between two looks. It grows with useless looks, and differs between shards, so
-// that they don't move in step.
+// readPause returns the minimum time between two reads. The pause grows with each fruitless read. It has a jitter
+// that depends on the shard, so that shards do not act in lockstep.
 func (q *queue) readPause(urgent bool) time.Duration {
 	switch {
 	case q.reads.levelChanged:
