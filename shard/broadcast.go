@@ -8,8 +8,8 @@ type broadcast struct {
 	ch chan struct{} // nil: nobody waits
 }
 
-// next is closed by the next call of all.
-func (b *broadcast) next() <-chan struct{} {
+// nextSignal is closed by the next call of all.
+func (b *broadcast) nextSignal() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.ch == nil {
@@ -18,8 +18,8 @@ func (b *broadcast) next() <-chan struct{} {
 	return b.ch
 }
 
-// all wakes who waits. It does not block.
-func (b *broadcast) all() {
+// wakeAll wakes who waits. It does not block.
+func (b *broadcast) wakeAll() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.ch != nil {

@@ -11,36 +11,36 @@ import (
 
 // Three nodes form a cluster, elect, commit, lose a leader, go on, and find
 // everything again after a restart of all.
-func TestClusterLives(t *testing.T) {
+func TestClusterSurvivesFailoverAndRestart(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
-		first := c.leader(0)
-		if res := c.put(first, 0, "before"); !res.Created {
+		first := c.waitForLeader(0)
+		if res := c.createSKU(first, 0, "before"); !res.Created {
 			t.Fatalf("not created: %+v", res)
 		}
 
 		c.net.Isolate(string(first.ID()), true)
 		lost := c.nodes[string(first.ID())]
 		delete(c.nodes, string(first.ID()))
-		second := c.leader(0)
-		c.put(second, 0, "between")
+		second := c.waitForLeader(0)
+		c.createSKU(second, 0, "between")
 		eventually(t, "the cut-off leader steps down", func() bool { return !lost.replica(0).group.Leading() })
 		c.net.Isolate(string(first.ID()), false)
 		c.nodes[string(first.ID())] = lost
-		eventually(t, "the former leader catches up", func() bool { return knows(lost, 0, "between") })
+		eventually(t, "the former leader catches up", func() bool { return hasSKU(lost, 0, "between") })
 
 		id := first.Cluster().ID
 		c.stopAll()
 		c.startAll()
-		c.put(c.leader(0), 0, "after")
+		c.createSKU(c.waitForLeader(0), 0, "after")
 		for _, n := range c.nodes {
 			if n.Cluster().ID != id {
 				t.Errorf("%s is in cluster %s, was in %s", n.ID(), n.Cluster().ID, id)
 			}
 			for _, sku := range []string{"before", "between", "after"} {
-				eventually(t, string(n.ID())+" has "+sku, func() bool { return knows(n, 0, sku) })
+				eventually(t, string(n.ID())+" has "+sku, func() bool { return hasSKU(n, 0, sku) })
 			}
 		}
 	})
@@ -57,8 +57,8 @@ func TestManyGroups(t *testing.T) {
 		for s := range shards {
 			for name, n := range c.nodes {
 				shard := allocator.ShardID(s)
-				c.leader(shard)
-				if res := c.put(n, shard, skuOn(shard, shards, name)); !res.Created {
+				c.waitForLeader(shard)
+				if res := c.createSKU(n, shard, skuAnchoredOn(shard, shards, name)); !res.Created {
 					t.Fatalf("shard %d through %s: %+v", s, name, res)
 				}
 			}
@@ -73,13 +73,13 @@ func TestCommitTimeoutDelaysNothing(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
-		leader := c.leader(0)
+		leader := c.waitForLeader(0)
 		var slowest, idle time.Duration
 		for i := range 20 {
 			began := time.Now()
-			c.put(leader, 0, fmt.Sprintf("sku-%d", i))
+			c.createSKU(leader, 0, fmt.Sprintf("sku-%d", i))
 			slowest = max(slowest, time.Since(began))
-			eventually(t, "all know it", func() bool { return c.allKnow(fmt.Sprintf("sku-%d", i)) })
+			eventually(t, "all know it", func() bool { return c.allHaveSKU(fmt.Sprintf("sku-%d", i)) })
 			idle = max(idle, time.Since(began))
 		}
 		if slowest > 20*time.Millisecond {
@@ -95,8 +95,8 @@ func TestCommitTimeoutDelaysNothing(t *testing.T) {
 		var late int
 		for i := range 50 {
 			<-pace.C
-			c.put(leader, 0, fmt.Sprintf("more-%d", i))
-			if i > 1 && !c.allKnow(fmt.Sprintf("more-%d", i-2)) {
+			c.createSKU(leader, 0, fmt.Sprintf("more-%d", i))
+			if i > 1 && !c.allHaveSKU(fmt.Sprintf("more-%d", i-2)) {
 				late++
 			}
 		}
@@ -107,10 +107,10 @@ func TestCommitTimeoutDelaysNothing(t *testing.T) {
 	})
 }
 
-// allKnow reports whether all nodes have applied the creation of a SKU.
-func (c *testCluster) allKnow(sku string) bool {
+// allHaveSKU reports whether all nodes have applied the creation of a SKU.
+func (c *testCluster) allHaveSKU(sku string) bool {
 	for _, n := range c.nodes {
-		if !knows(n, 0, sku) {
+		if !hasSKU(n, 0, sku) {
 			return false
 		}
 	}

@@ -129,10 +129,10 @@ func (c Config) Validate() error {
 }
 
 func (t Timing) validate() error {
-	const least = 5 * time.Millisecond // Raft's own
+	const minDuration = 5 * time.Millisecond // Raft's own
 	switch {
-	case t.Election < least || t.Lease < least || t.Commit < least || t.Write <= 0 || t.Close <= 0:
-		return fmt.Errorf("timing %+v: each duration must be at least %v", t, least)
+	case t.Election < minDuration || t.Lease < minDuration || t.Commit < minDuration || t.Write <= 0 || t.Close <= 0:
+		return fmt.Errorf("timing %+v: each duration must be at least %v", t, minDuration)
 	case t.Lease > t.Election:
 		return fmt.Errorf("a lease of %v is longer than the election timeout of %v: two leaders could serve at once", t.Lease, t.Election)
 	}
@@ -140,9 +140,9 @@ func (t Timing) validate() error {
 }
 
 func (s Storage) validate() error {
-	const least = 64 << 10
-	if s.SnapshotEvery < 5*time.Millisecond || s.SnapshotAfter < 1 || s.SegmentSize < least || s.CacheSize < 1 {
-		return fmt.Errorf("storage %+v: each size must be positive, and a segment must be at least %d bytes", s, least)
+	const minSegmentBytes = 64 << 10
+	if s.SnapshotEvery < 5*time.Millisecond || s.SnapshotAfter < 1 || s.SegmentSize < minSegmentBytes || s.CacheSize < 1 {
+		return fmt.Errorf("storage %+v: each size must be positive, and a segment must be at least %d bytes", s, minSegmentBytes)
 	}
 	return nil
 }

@@ -9,6 +9,6 @@ import (
 // TestDocumentFixtures checks that nodes of other releases understand the JSON documents of this package.
 func TestDocumentFixtures(t *testing.T) {
 	formattest.Documents[struct {
-		FaultReport lastWord
+		FaultReport faultReport
 	}](t, "documents")
 }

@@ -20,40 +20,40 @@ const (
 
 // Events implements shardrpc.Node. Any replica may answer: what it has applied is committed. One that
 // hears no leader may be cut off, and then others know more.
-func (a answers) Events(ctx context.Context, req shardrpc.EventsRequest, take func(entries []byte) error) (answer shardrpc.EventsAnswer, err error) {
-	r := a.node.replicas.of(req.Shard)
+func (srv rpcServer) Events(ctx context.Context, req shardrpc.EventsRequest, emit func(entries []byte) error) (resp shardrpc.EventsAnswer, err error) {
+	r := srv.node.replicas.get(req.Shard)
 	if r == nil {
-		answer.Reason = shardrpc.ReasonNoReplica
-		return answer, nil
+		resp.Reason = shardrpc.ReasonNoReplica
+		return resp, nil
 	}
 	if leader, _ := r.group.Leader(); leader == "" || r.fsm.Restoring() || r.group.Rebuilding() || !r.events.Reached(req.From) {
-		answer.Reason = shardrpc.ReasonNotReady
-		return answer, nil
+		resp.Reason = shardrpc.ReasonNotReady
+		return resp, nil
 	}
 	if req.LeaderOnly {
-		answer.Reason, _ = r.serves(ctx, true) // A deposed leader would start before acknowledged writes.
+		resp.Reason, _ = r.checkServing(ctx, true) // A deposed leader would start before acknowledged writes.
 	}
-	if answer.Reason == shardrpc.ReasonNone && !r.awaitPosition(ctx, req.NotBefore) {
-		answer.Reason = shardrpc.ReasonNotReady
+	if resp.Reason == shardrpc.ReasonNone && !r.awaitPosition(ctx, req.NotBefore) {
+		resp.Reason = shardrpc.ReasonNotReady
 	}
-	if answer.Reason != shardrpc.ReasonNone {
-		return answer, nil
+	if resp.Reason != shardrpc.ReasonNone {
+		return resp, nil
 	}
 	if req.From == (events.Position{}) {
-		answer.Next, err = r.present(ctx, take)
-		return answer, err
+		resp.Next, err = r.emitCurrentState(ctx, emit)
+		return resp, err
 	}
 	entries, next, err := r.events.From(req.From)
 	if errors.Is(err, events.ErrGone) {
-		answer.Gone = true
-		answer.Next = next
-		return answer, nil
+		resp.Gone = true
+		resp.Next = next
+		return resp, nil
 	}
-	answer.Next = next
+	resp.Next = next
 	if len(entries) > 0 {
-		err = take(entries)
+		err = emit(entries)
 	}
-	return answer, err
+	return resp, err
 }
 
 // awaitPosition reports whether the replica applies all entries before a position within catchUpTimeout.
@@ -66,17 +66,17 @@ func (r *replica) awaitPosition(ctx context.Context, position events.Position) b
 	return true
 }
 
-// present tells of everything that there is, and returns the position behind it.
-func (r *replica) present(ctx context.Context, take func(entries []byte) error) (events.Position, error) {
+// emitCurrentState tells of everything that there is, and returns the position behind it.
+func (r *replica) emitCurrentState(ctx context.Context, emit func(entries []byte) error) (events.Position, error) {
 	header, view := r.fsm.Freeze()
-	at := events.Position{Index: header.Index}
+	position := events.Position{Index: header.Index}
 	var entries []byte
-	for some, n := range view.Events() {
-		entries = events.AppendEntry(entries[:0], at, some)
-		if err := errors.Join(ctx.Err(), take(entries)); err != nil {
-			return at, err
+	for encoded, n := range view.Events() {
+		entries = events.AppendEntry(entries[:0], position, encoded)
+		if err := errors.Join(ctx.Err(), emit(entries)); err != nil {
+			return position, err
 		}
-		at.Number += uint32(n)
+		position.Number += uint32(n)
 	}
 	return events.Position{Index: header.Index + 1}, nil
 }

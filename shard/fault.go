@@ -23,14 +23,14 @@ import (
 // A node ends before it would answer from data that is damaged or differs from the others'. Who watches it
 // mostly comes too late to see why, so the reason is kept in its data directory, and told to the other nodes.
 
-// brokenError is why the state machine of a shard can't go on.
-type brokenError struct {
+// stateMachineError is why the state machine of a shard can't go on.
+type stateMachineError struct {
 	shard allocator.ShardID
 	error
 }
 
 // Unwrap gives the reason.
-func (e *brokenError) Unwrap() error { return e.error }
+func (e *stateMachineError) Unwrap() error { return e.error }
 
 // NeedsHelp reports whether a node that ended for this reason would end again after a restart: its data is damaged
 // or differs from that of the others, or it is the copy of a node that runs.
@@ -39,11 +39,11 @@ func NeedsHelp(err error) bool {
 	return errors.As(err, &damage) || errors.Is(err, peernet.ErrTwin)
 }
 
-// keepFault writes down why the node ends, if that is damage or a broken promise.
-func (n *Node) keepFault(err error) {
+// saveFault writes down why the node ends, if that is damage or a broken promise.
+func (n *Node) saveFault(err error) {
 	cfg := &n.cfg
 	f := shardrpc.Fault{Reason: err.Error(), At: cfg.Clock.Wall().UTC()}
-	var broken *brokenError
+	var broken *stateMachineError
 	var damage *wal.DamageError
 	switch {
 	case errors.Is(err, format.ErrUnknown), wal.Unread(err): // an older program was started, or by another user
@@ -61,8 +61,8 @@ func (n *Node) keepFault(err error) {
 			f.Shard = &shard
 		}
 	}
-	n.ending.fault.Store(&f)
-	if had := clusterconfig.Fault(cfg.DataDir); had != nil && !had.Data && f.Data {
+	n.shutdown.fault.Store(&f)
+	if previous := clusterconfig.Fault(cfg.DataDir); previous != nil && !previous.Data && f.Data {
 		return // nobody has seen to that yet, and it is worse
 	}
 	if err := clusterconfig.KeepFault(cfg.DataDir, &f); err != nil {
@@ -70,8 +70,8 @@ func (n *Node) keepFault(err error) {
 	}
 }
 
-// mended forgets damage when the node has opened all that it has.
-func (n *Node) mended() error {
+// clearDataFault forgets damage when the node has opened all that it has.
+func (n *Node) clearDataFault() error {
 	if f := clusterconfig.Fault(n.cfg.DataDir); f != nil && f.Data {
 		n.log.Info("previous data fault is resolved", "was", f.Reason)
 		return os.Remove(filepath.Join(n.cfg.DataDir, clusterconfig.FaultFile))
@@ -79,51 +79,51 @@ func (n *Node) mended() error {
 	return nil
 }
 
-// lastWord is what a node tells the others when it ends over a fault: nobody can ask it then.
-type lastWord struct {
+// faultReport is what a node tells the others when it ends over a fault: nobody can ask it then.
+type faultReport struct {
 	Cluster string          `json:"Cluster"`
 	Node    shardrpc.NodeID `json:"Node"`
 	Fault   shardrpc.Fault  `json:"Fault"`
 }
 
-const lastWordPath = "/ended"
+const faultReportPath = "/ended"
 
-// sayLastWord tells the others of a fault, if there is one. The node's own connections may be closed.
-func (n *Node) sayLastWord() {
-	f, peers := n.ending.fault.Load(), n.met.Load()
+// sendFaultReport tells the others of a fault, if there is one. The node's own connections may be closed.
+func (n *Node) sendFaultReport() {
+	f, peers := n.shutdown.fault.Load(), n.publishedPeers.Load()
 	if f == nil || peers == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), lastAnswersLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), exitNoticeTimeout)
 	defer cancel()
-	var telling sync.WaitGroup
-	for _, p := range peers.others() {
-		telling.Go(func() {
+	var sends sync.WaitGroup
+	for _, p := range peers.list() {
+		sends.Go(func() {
 			c := peerhttp.NewClient(func(ctx context.Context) (net.Conn, error) { return n.cfg.Network.Dial(ctx, string(p.ID), p.Addr) })
 			defer c.CloseIdleConnections()
-			_, _ = peerhttp.Call[struct{}](ctx, c, lastWordPath, lastWord{n.Cluster().ID, n.cfg.NodeID, *f}) // it may be down, or older
+			_, _ = peerhttp.Call[struct{}](ctx, c, faultReportPath, faultReport{n.Cluster().ID, n.cfg.NodeID, *f}) // it may be down, or older
 		})
 	}
-	telling.Wait()
+	sends.Wait()
 }
 
-func (n *Node) hearLastWord(ctx context.Context, w lastWord) (struct{}, error) {
-	if err := clusterconfig.CallerOf(ctx).CheckNode(string(w.Node)); err != nil {
+func (n *Node) handleFaultReport(ctx context.Context, report faultReport) (struct{}, error) {
+	if err := clusterconfig.CallerOf(ctx).CheckNode(string(report.Node)); err != nil {
 		return struct{}{}, err
 	}
-	if c := n.Cluster(); c != nil && c.ID == w.Cluster {
-		if _, member := c.Member(w.Node); member {
-			n.lastWords.Store(w.Node, &w.Fault)
+	if c := n.Cluster(); c != nil && c.ID == report.Cluster {
+		if _, member := c.Member(report.Node); member {
+			n.peerFaults.Store(report.Node, &report.Fault)
 		}
 	}
 	return struct{}{}, nil
 }
 
-// lastWords are the faults of other nodes, by their ids, until they serve again.
-type lastWords struct{ sync.Map }
+// peerFaults are the faults of other nodes, by their ids, until they serve again.
+type peerFaults struct{ sync.Map }
 
-func (w *lastWords) all() (all map[shardrpc.NodeID]*shardrpc.Fault) {
-	for node, f := range w.Range {
+func (p *peerFaults) all() (all map[shardrpc.NodeID]*shardrpc.Fault) {
+	for node, f := range p.Range {
 		if all == nil {
 			all = make(map[shardrpc.NodeID]*shardrpc.Fault)
 		}
@@ -132,11 +132,11 @@ func (w *lastWords) all() (all map[shardrpc.NodeID]*shardrpc.Fault) {
 	return all
 }
 
-// heard forgets the faults of nodes that have replicas again.
-func (w *lastWords) heard(others []shardrpc.Status) {
+// clearRecovered forgets the faults of nodes that have replicas again.
+func (p *peerFaults) clearRecovered(others []shardrpc.Status) {
 	for i := range others {
 		if s := &others[i]; len(s.Shards) > 0 && (s.Fault == nil || !s.Fault.Data) {
-			w.Delete(s.Node)
+			p.Delete(s.Node)
 		}
 	}
 }
@@ -162,8 +162,8 @@ func (c *faultCollector) Describe(ch chan<- *prometheus.Desc) { ch <- c.desc }
 func (c *faultCollector) Collect(ch chan<- prometheus.Metric) {
 	f := clusterconfig.Fault(c.dataDir)
 	for i := range c.shards {
-		of := allocator.ShardID(i)
-		concerns := f != nil && !f.Data && (f.Shard == nil || *f.Shard == of)
-		ch <- prometheus.MustNewConstMetric(c.desc, prometheus.CounterValue, float64(oneIf(concerns)), shardLabel(of))
+		shard := allocator.ShardID(i)
+		violated := f != nil && !f.Data && (f.Shard == nil || *f.Shard == shard)
+		ch <- prometheus.MustNewConstMetric(c.desc, prometheus.CounterValue, float64(oneIf(violated)), shardLabel(shard))
 	}
 }

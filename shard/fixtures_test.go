@@ -23,22 +23,22 @@ func TestDataDirFixtures(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
 				c := newTestCluster(t, 1, 1, nil)
 				files, err := zip.NewReader(bytes.NewReader(b), int64(len(b)))
-				check(t, err)
+				must(t, err)
 				dir := c.config("n1").DataDir
-				check(t, os.CopyFS(dir, files))
+				must(t, os.CopyFS(dir, files))
 				if !snapshots {
-					check(t, os.RemoveAll(filepath.Join(clusterconfig.ReplicaDir(dir, 0), "snapshots")))
+					must(t, os.RemoveAll(filepath.Join(clusterconfig.ReplicaDir(dir, 0), "snapshots")))
 				}
 				c.startAll()
 				defer c.stopAll()
-				n := c.leader(0)
+				n := c.waitForLeader(0)
 				for _, sku := range []string{"restored", "in-the-snapshot", "in-the-log"} {
-					if !knows(n, 0, sku) {
+					if !hasSKU(n, 0, sku) {
 						t.Errorf("with snapshots: %v: %s is missing", snapshots, sku)
 					}
 				}
 				_, err = n.Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: format.Newest})
-				check(t, err)
+				must(t, err)
 			})
 		}
 	})
@@ -51,21 +51,21 @@ func newDataDir(t *testing.T) []byte {
 		small := func(cfg *Config) { cfg.Storage.SegmentSize = testSegment }
 		old, c := newTestCluster(t, 1, 1, small), newTestCluster(t, 1, 1, small)
 		old.startAll()
-		old.put(old.leader(0), 0, "restored")
-		check(t, old.leader(0).Backup(context.Background(), &backup))
+		old.createSKU(old.waitForLeader(0), 0, "restored")
+		must(t, old.waitForLeader(0).Backup(context.Background(), &backup))
 		old.stopAll()
 
 		c.startAll()
-		n := c.leader(0)
+		n := c.waitForLeader(0)
 		_, err := n.Restore(context.Background(), &backup)
-		check(t, err)
-		c.put(c.leader(0), 0, "in-the-snapshot")
-		check(t, n.replica(0).group.Raft.Snapshot().Error())
-		c.put(n, 0, "in-the-log")
+		must(t, err)
+		c.createSKU(c.waitForLeader(0), 0, "in-the-snapshot")
+		must(t, n.replica(0).group.Raft.Snapshot().Error())
+		c.createSKU(n, 0, "in-the-log")
 		c.stopAll()
 		z := zip.NewWriter(&packed)
-		check(t, z.AddFS(os.DirFS(c.config("n1").DataDir)))
-		check(t, z.Close())
+		must(t, z.AddFS(os.DirFS(c.config("n1").DataDir)))
+		must(t, z.Close())
 	})
 	return packed.Bytes()
 }

@@ -38,21 +38,21 @@ func testLogger(t testing.TB) *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// laterClock lets virtual time, which begins in the year 2000, pass for today.
-type laterClock struct{ raftfsm.Clock }
+// futureClock lets virtual time, which begins in the year 2000, pass for today.
+type futureClock struct{ raftfsm.Clock }
 
-func (c laterClock) Wall() time.Time { return c.Clock.Wall().AddDate(50, 0, 0) }
+func (c futureClock) Wall() time.Time { return c.Clock.Wall().AddDate(50, 0, 0) }
 
 // testCluster is some nodes in this process, with their directories.
 type testCluster struct {
-	t     testing.TB
-	net   *memnet.Network
-	base  Config
-	dir   string
-	nodes map[string]*Node // those that run
-	moved string           // put before the addresses they listen on
-	disks map[string]*simdisk.Disk
-	each  func(*Config) // may adapt the configuration of one node
+	t             testing.TB
+	net           *memnet.Network
+	base          Config
+	dir           string
+	nodes         map[string]*Node // those that run
+	addrPrefix    string           // put before the addresses they listen on
+	disks         map[string]*simdisk.Disk
+	configureNode func(*Config) // may adapt the configuration of one node
 }
 
 // newTestCluster prepares a cluster of nodes n1, n2, … in memory; nothing runs
@@ -66,7 +66,7 @@ func newTestCluster(t testing.TB, size, shards int, change func(*Config)) *testC
 	}
 	c.base.Shards = shards
 	c.base.Logger = testLogger(t)
-	c.base.Clock = laterClock{simtime.Clock{}}
+	c.base.Clock = futureClock{simtime.Clock{}}
 	c.base.Storage.SegmentSize = 1 << 20
 	if change != nil {
 		change(&c.base)
@@ -79,20 +79,20 @@ func (c *testCluster) config(name string) Config {
 	cfg := c.base
 	cfg.NodeID = shardrpc.NodeID(name)
 	cfg.DataDir = filepath.Join(c.dir, name)
-	cfg.Listen = c.moved + name
+	cfg.Listen = c.addrPrefix + name
 	cfg.Network = c.net.Host(cfg.Listen)
 	if disk := c.disks[name]; disk != nil {
 		cfg.Files = disk
 	}
 	cfg.Metrics = prometheus.NewRegistry()
-	if c.each != nil {
-		c.each(&cfg)
+	if c.configureNode != nil {
+		c.configureNode(&cfg)
 	}
 	return cfg
 }
 
-// check ends a test that went wrong.
-func check(t testing.TB, err error) {
+// must ends a test that went wrong.
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -175,13 +175,13 @@ func eventually(t testing.TB, what string, f func() bool) {
 	}
 }
 
-// leader waits until one of the running nodes leads a shard and is ready.
-func (c *testCluster) leader(shard allocator.ShardID) *Node {
+// waitForLeader waits until one of the running nodes leads a shard and is ready.
+func (c *testCluster) waitForLeader(shard allocator.ShardID) *Node {
 	c.t.Helper()
 	var found *Node
 	eventually(c.t, fmt.Sprintf("shard %d has a leader that is ready", shard), func() bool {
 		for _, n := range c.nodes {
-			if r := n.replica(shard); r != nil && r.ready() {
+			if r := n.replica(shard); r != nil && r.isReadyLeader() {
 				found = n
 				return true
 			}
@@ -191,14 +191,14 @@ func (c *testCluster) leader(shard allocator.ShardID) *Node {
 	return found
 }
 
-// put creates a SKU on a shard through any node, and returns the result.
-func (c *testCluster) put(via *Node, shard allocator.ShardID, sku string) allocator.Result {
+// createSKU creates a SKU on a shard through any node, and returns the result.
+func (c *testCluster) createSKU(via *Node, shard allocator.ShardID, sku string) allocator.Result {
 	c.t.Helper()
 	return c.apply(via, shard, putSKU(sku, 100).AppendTo(nil))
 }
 
-// putLarge does so with a command of more than 4,000 bytes.
-func (c *testCluster) putLarge(via *Node, shard allocator.ShardID, sku string) allocator.Result {
+// createLargeSKU does so with a command of more than 4,000 bytes.
+func (c *testCluster) createLargeSKU(via *Node, shard allocator.ShardID, sku string) allocator.Result {
 	c.t.Helper()
 	command := putSKU(sku, 100)
 	command.Metadata = []byte(`{"a":"` + strings.Repeat("x", 4000) + `"}`)
@@ -221,8 +221,8 @@ func (c *testCluster) apply(via *Node, shard allocator.ShardID, command []byte) 
 	return res
 }
 
-// skuOn is a name for a SKU whose anchor is the shard.
-func skuOn(shard allocator.ShardID, shards int, name string) string {
+// skuAnchoredOn is a name for a SKU whose anchor is the shard.
+func skuAnchoredOn(shard allocator.ShardID, shards int, name string) string {
 	for i := 0; ; i++ {
 		sku := fmt.Sprintf("%s-%d", name, i)
 		if allocator.Anchor(allocator.SKU(sku), shards) == shard {
@@ -241,7 +241,7 @@ func putSKU(sku string, units allocator.Quantity) *allocator.PutSKU {
 }
 
 // replica is this node's replica of a shard.
-func (n *Node) replica(s allocator.ShardID) *replica { return n.replicas.of(s) }
+func (n *Node) replica(s allocator.ShardID) *replica { return n.replicas.get(s) }
 
 // server is the replica's id in Raft.
 func (r *replica) server() raft.ServerID { return r.env.group.Self }
@@ -252,8 +252,8 @@ func (n *Node) status() shardrpc.Status {
 	return s
 }
 
-// knows reports whether a node's replica has a SKU in its applied state.
-func knows(n *Node, shard allocator.ShardID, sku string) (known bool) {
+// hasSKU reports whether a node's replica has a SKU in its applied state.
+func hasSKU(n *Node, shard allocator.ShardID, sku string) (known bool) {
 	n.replica(shard).fsm.Read(func(s *ledger.State) { known = s.Bucket(allocator.SKU(sku)).Known })
 	return known
 }
@@ -281,8 +281,8 @@ func readAll(t testing.TB, path string) []byte {
 	return b
 }
 
-// other is a running node that is not n.
-func (c *testCluster) other(n *Node) *Node {
+// otherNode is a running node that is not n.
+func (c *testCluster) otherNode(n *Node) *Node {
 	for _, o := range c.nodes {
 		if o != n {
 			return o
@@ -294,10 +294,10 @@ func (c *testCluster) other(n *Node) *Node {
 // shiftedClock is a wall clock that can be set while the monotonic one goes on.
 type shiftedClock struct {
 	raftfsm.Clock
-	by atomic.Int64
+	offset atomic.Int64
 }
 
-func (c *shiftedClock) Wall() time.Time { return c.Clock.Wall().Add(time.Duration(c.by.Load())) }
+func (c *shiftedClock) Wall() time.Time { return c.Clock.Wall().Add(time.Duration(c.offset.Load())) }
 
 // slowNetwork is a network on which each packet takes delay. Streams of Raft can be
 // paused alone.

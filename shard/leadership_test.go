@@ -22,9 +22,9 @@ import (
 	"stockade/shard/storage/simdisk"
 )
 
-// hang has the disk of a replica's node not answer, until the returned function is called. If the
+// stallDisk has the disk of a replica's node not answer, until the returned function is called. If the
 // replica leads, it writes at once.
-func hang(r *replica) (release func()) {
+func stallDisk(r *replica) (release func()) {
 	disk := r.env.cfg.Files.(*simdisk.Disk)
 	disk.Stall(true)
 	if r.group.Leading() {
@@ -42,8 +42,8 @@ func TestLeaderWithAHungDisk(t *testing.T) {
 			c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Timing.Write = time.Hour })
 			c.startAll()
 			defer c.stopAll()
-			leader := c.leader(0)
-			release := hang(leader.replica(0))
+			leader := c.waitForLeader(0)
+			release := stallDisk(leader.replica(0))
 			defer release()
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
@@ -63,23 +63,23 @@ func TestLeaderWithAHungDisk(t *testing.T) {
 			c := newTestCluster(t, 3, 1, nil)
 			c.startAll()
 			defer c.stopAll()
-			leader := c.leader(0)
-			c.put(leader, 0, "before")
-			release := hang(leader.replica(0))
+			leader := c.waitForLeader(0)
+			c.createSKU(leader, 0, "before")
+			release := stallDisk(leader.replica(0))
 			defer release()
 			delete(c.nodes, string(leader.ID()))
 			defer leader.Close(context.Background())
 			began := time.Now()
-			says(t, (<-leader.Fatal()).Error(), "cannot write to", "has not responded for 10s")
+			assertContains(t, (<-leader.Fatal()).Error(), "cannot write to", "has not responded for 10s")
 			if d := time.Since(began); d > 10*time.Second {
 				t.Errorf("it took %v", d)
 			}
-			next := c.leader(0)
+			next := c.waitForLeader(0)
 			if d := time.Since(began); d > 13*time.Second {
 				t.Errorf("the others took over after %v", d)
 			}
-			c.put(next, 0, "after")
-			if !knows(next, 0, "before") {
+			c.createSKU(next, 0, "after")
+			if !hasSKU(next, 0, "before") {
 				t.Error("what was acknowledged is gone")
 			}
 			release()
@@ -89,14 +89,14 @@ func TestLeaderWithAHungDisk(t *testing.T) {
 
 // Hazard: NotifyCh blocks Raft. Notices are taken while a term is led, and each ends the term
 // before it. Only the newest one is led then.
-func TestNoticesNeverBlockRaft(t *testing.T) {
+func TestLeadershipNotificationsNeverBlockRaft(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		l, notices := newLeadership(), make(chan bool)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go l.watch(ctx, notices)
+		go l.watchNotifications(ctx, notices)
 		terms, next := make(chan context.Context), make(chan struct{})
-		go l.each(ctx, func(term context.Context) {
+		go l.forEachTerm(ctx, func(term context.Context) {
 			terms <- term
 			<-next
 		})
@@ -107,18 +107,18 @@ func TestNoticesNeverBlockRaft(t *testing.T) {
 			notices <- true
 		}
 		synctest.Wait()
-		if first.Err() == nil || l.setReady(first, 1) || l.ready.Load() != 0 {
+		if first.Err() == nil || l.setReady(first, 1) || l.readyTerm.Load() != 0 {
 			t.Error("a term that was lost goes on")
 		}
 		next <- struct{}{}
 		newest := <-terms
 		synctest.Wait()
-		if newest.Err() != nil || !l.setReady(newest, 1001) || l.ready.Load() != 1001 {
+		if newest.Err() != nil || !l.setReady(newest, 1001) || l.readyTerm.Load() != 1001 {
 			t.Error("the newest term is not led")
 		}
 		cancel()
 		synctest.Wait()
-		if newest.Err() == nil || l.ready.Load() != 0 {
+		if newest.Err() == nil || l.readyTerm.Load() != 0 {
 			t.Error("the term outlives the replica")
 		}
 		next <- struct{}{} // there is no other term
@@ -131,21 +131,21 @@ func TestReadyMeansApplied(t *testing.T) {
 	const entries = 400
 	c := newTestCluster(t, 1, 1, nil)
 	c.startAll()
-	n := c.leader(0)
+	n := c.waitForLeader(0)
 	for i := range entries {
-		c.putLarge(n, 0, fmt.Sprintf("sku-%d", i))
+		c.createLargeSKU(n, 0, fmt.Sprintf("sku-%d", i))
 	}
 	c.stopAll()
 	c.startAll()
 	defer c.stopAll()
 	r := c.nodes["n1"].replica(0)
-	for !r.ready() { // as tightly as possible
+	for !r.isReadyLeader() { // as tightly as possible
 		if r.group.Leading() && r.proposer == nil {
 			t.Fatal("it leads before it has a proposer")
 		}
 	}
 	for i := range entries {
-		if !knows(c.nodes["n1"], 0, fmt.Sprintf("sku-%d", i)) {
+		if !hasSKU(c.nodes["n1"], 0, fmt.Sprintf("sku-%d", i)) {
 			t.Fatalf("ready without sku-%d", i)
 		}
 	}
@@ -158,16 +158,16 @@ func TestReadyForOneTerm(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
-		r := c.leader(0).replica(0)
-		if err := r.tryPrepare(t.Context(), r.group.Raft.CurrentTerm()-1); err == nil {
+		r := c.waitForLeader(0).replica(0)
+		if err := r.tryPrepareToLead(t.Context(), r.group.Raft.CurrentTerm()-1); err == nil {
 			t.Error("it is ready for a term that is over")
 		}
 		over, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := r.tryPrepare(over, r.group.Raft.CurrentTerm()); err == nil {
+		if err := r.tryPrepareToLead(over, r.group.Raft.CurrentTerm()); err == nil {
 			t.Error("it is ready for a term that is over, by its context")
 		}
-		check(t, r.tryPrepare(t.Context(), r.group.Raft.CurrentTerm()))
+		must(t, r.tryPrepareToLead(t.Context(), r.group.Raft.CurrentTerm()))
 	})
 }
 
@@ -180,9 +180,9 @@ func TestBarrierMeansApplied(t *testing.T) {
 	c := newTestCluster(t, 1, 1, nil)
 	c.startAll()
 	defer c.stopAll()
-	n := c.leader(0)
+	n := c.waitForLeader(0)
 	r := n.replica(0)
-	c.put(n, 0, "before") // after the entry that opens the term, which would be taken for the one below
+	c.createSKU(n, 0, "before") // after the entry that opens the term, which would be taken for the one below
 	began, release := make(chan struct{}), make(chan struct{})
 	go r.fsm.Read(func(*ledger.State) { // nothing is applied meanwhile
 		close(began)
@@ -203,28 +203,28 @@ func TestBarrierMeansApplied(t *testing.T) {
 	}
 	soon, cancelSoon := context.WithTimeout(context.Background(), 200*time.Millisecond)
 	defer cancelSoon()
-	if err := r.tryPrepare(soon, r.group.Raft.CurrentTerm()); !errors.Is(err, context.DeadlineExceeded) {
+	if err := r.tryPrepareToLead(soon, r.group.Raft.CurrentTerm()); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("the replica is ready to lead without what is committed: %v", err)
 	}
 	close(release)
-	check(t, r.group.Barrier(context.Background()))
-	if !knows(n, 0, "a") {
+	must(t, r.group.Barrier(context.Background()))
+	if !hasSKU(n, 0, "a") {
 		t.Error("the barrier has passed without what was committed before")
 	}
 	<-put
 }
 
 // Raft is set up so that a replica that is removed does not shut down.
-func TestRemovedReplicaStays(t *testing.T) {
+func TestRemovedReplicaKeepsRunning(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
-		leader := c.leader(0)
+		leader := c.waitForLeader(0)
 		r := leader.replica(0)
-		check(t, r.group.Raft.RemoveServer(r.server(), 0, time.Second).Error())
+		must(t, r.group.Raft.RemoveServer(r.server(), 0, time.Second).Error())
 		delete(c.nodes, string(leader.ID()))
-		c.leader(0)
+		c.waitForLeader(0)
 		if s := r.group.Raft.State(); s != raft.Follower {
 			t.Errorf("the removed replica is %v", s)
 		}
@@ -240,7 +240,7 @@ func TestLeaderIsKnown(t *testing.T) {
 		c.startAll()
 		defer c.stopAll()
 		for s := range 2 {
-			leader := c.leader(allocator.ShardID(s))
+			leader := c.waitForLeader(allocator.ShardID(s))
 			for _, n := range c.nodes {
 				eventually(t, "the leader is known", func() bool {
 					st := n.status().Shards[s]
@@ -275,25 +275,25 @@ func TestColdStartAgreesOnATime(t *testing.T) {
 		{5, []time.Duration{time.Hour, time.Hour}, true, 0},
 		{5, []time.Duration{-time.Hour, -time.Hour, time.Second, time.Second}, true, 0},
 	} {
-		got, err := agreedOf(append(offsets(own, tt.walls), own), tt.voters)
+		got, err := quorumWallTime(append(shiftedTimes(own, tt.walls), own), tt.voters)
 		if (err == nil) != tt.ok || tt.ok && got != own.Add(tt.want) {
 			t.Errorf("%v of %d: %v, %v", tt.walls, tt.voters, got.Sub(own), err)
 		}
 	}
-	if got, err := agreedOf(offsets(own, []time.Duration{never, never}), 3); err != nil || !got.IsZero() {
+	if got, err := quorumWallTime(shiftedTimes(own, []time.Duration{never, never}), 3); err != nil || !got.IsZero() {
 		t.Errorf("no clock was ever set: %v, %v", got, err)
 	}
 }
 
-func offsets(own time.Time, by []time.Duration) (walls []time.Time) {
+func shiftedTimes(own time.Time, by []time.Duration) (walls []time.Time) {
 	for _, d := range by {
 		walls = append(walls, own.Add(d))
 	}
 	return walls
 }
 
-// TestFailedHandOversBecomeRare: the node that should lead has a disk too slow to be elected, and each attempt pauses the sale.
-func TestFailedHandOversBecomeRare(t *testing.T) {
+// TestFailedLeadershipTransfersBackOff: the node that should lead has a disk too slow to be elected, and each attempt pauses the sale.
+func TestFailedLeadershipTransfersBackOff(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var slow atomic.Bool
 		var log logBuffer
@@ -306,15 +306,15 @@ func TestFailedHandOversBecomeRare(t *testing.T) {
 		})
 		c.startAll()
 		defer c.stopAll()
-		eventually(t, "the first host leads", func() bool { return c.leader(0).ID() == "n1" })
-		check(t, c.leader(0).replica(0).group.HandOver(t.Context(), ""))
+		eventually(t, "the first host leads", func() bool { return c.waitForLeader(0).ID() == "n1" })
+		must(t, c.waitForLeader(0).replica(0).group.HandOver(t.Context(), ""))
 		slow.Store(true)
 		<-time.After(5 * time.Minute)
 		if n := strings.Count(log.take(), "leadership transfer failed"); n == 0 || n > 8 {
 			t.Errorf("%d attempts failed", n)
 		}
 		slow.Store(false)
-		<-time.After(leadPatience << mostDoublings)
-		eventually(t, "it leads when its disk is mended", func() bool { return c.leader(0).ID() == "n1" })
+		<-time.After(leaderTransferDelay << maxTransferDelayDoublings)
+		eventually(t, "it leads when its disk is mended", func() bool { return c.waitForLeader(0).ID() == "n1" })
 	})
 }

@@ -11,23 +11,23 @@ import (
 
 // metrics are a node's series; those of a shard have the label shard.
 type metrics struct {
-	write     prometheus.Histogram
-	syncs     prometheus.Histogram
-	roundTrip *prometheus.GaugeVec // by peer
-	offset    *prometheus.GaugeVec // by peer
-	levels    prometheus.Counter
+	walWrite    prometheus.Histogram
+	walFsync    prometheus.Histogram
+	roundTrip   *prometheus.GaugeVec // by peer
+	clockOffset *prometheus.GaugeVec // by peer
+	levelsSent  prometheus.Counter
 }
 
 // newMetrics makes the series and registers them with r, which may be nil.
 func newMetrics(r prometheus.Registerer) *metrics {
 	m := &metrics{
-		write: prometheus.NewHistogram(prometheus.HistogramOpts{
+		walWrite: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:                        "stockade_log_write_seconds",
 			Help:                        "Duration of one write to the node's write-ahead log, including fsync. All shards on the node share this log.",
 			Buckets:                     []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .25, 1},
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}),
-		syncs: prometheus.NewHistogram(prometheus.HistogramOpts{
+		walFsync: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:                        "stockade_log_sync_seconds",
 			Help:                        "Duration of one fsync of the write-ahead log.",
 			Buckets:                     []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .25, 1},
@@ -37,17 +37,17 @@ func newMetrics(r prometheus.Registerer) *metrics {
 			Name: "stockade_peer_round_trip_seconds",
 			Help: "Round-trip time of the last status request to the peer. Measured every 5 s.",
 		}, []string{"peer"}),
-		offset: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		clockOffset: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "stockade_peer_clock_offset_seconds",
 			Help: "How far the peer's wall clock is ahead of this node's, accurate to half a round trip. This measurement is used only for monitoring.",
 		}, []string{"peer"}),
-		levels: prometheus.NewCounter(prometheus.CounterOpts{
+		levelsSent: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_levels_sent_total",
 			Help: "Updates that this node sent to the stock level caches of nodes and routers. Each update covers one SKU in one shard.",
 		}),
 	}
 	if r != nil {
-		r.MustRegister(m.write, m.syncs, m.roundTrip, m.offset, m.levels)
+		r.MustRegister(m.walWrite, m.walFsync, m.roundTrip, m.clockOffset, m.levelsSent)
 	}
 	return m
 }

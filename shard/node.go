@@ -40,29 +40,29 @@ import (
 // that they take over at once, and Fatal gives the reason; the process must then exit. All
 // methods are safe for concurrent use.
 type Node struct {
-	cfg       Config
-	log       *slog.Logger
-	formation *clusterconfig.Formation
+	cfg           Config
+	log           *slog.Logger
+	clusterConfig *clusterconfig.Formation
 
 	port       *peerport.Port
 	server     *http.Server
 	streams    *peernet.Endpoint // to the other nodes
-	raft       *raftnet.Net      // on them
+	raftNet    *raftnet.Net      // on them
 	peers      *Peers
 	dispatcher *shardrpc.Dispatcher
 	levels     *levels.Table
 
-	journal   *wal.Journal
-	replicas  replicas
-	metrics   *metrics
-	room      *room
-	links     links
-	met       atomic.Pointer[Peers] // nil until the node follows the others; it answers them before
-	tasks     *tasks
-	ending    ending
-	lastWords lastWords
+	wal            *wal.Journal
+	replicas       replicaSet
+	metrics        *metrics
+	memory         *memoryPressure
+	reachability   reachability
+	publishedPeers atomic.Pointer[Peers] // nil until the node follows the others; it answers them before
+	tasks          *taskGroup
+	shutdown       shutdownState
+	peerFaults     peerFaults
 
-	*members        // Cluster, Change, Relocate
+	*clusterManager // Cluster, Change, Relocate
 	*backup.Backups // Backup, Restore, OnSecret
 }
 
@@ -87,14 +87,14 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	cfg.Address = cmp.Or(cfg.Address, cfg.Listen)
 	cfg.Logger = cfg.Logger.With("node", string(cfg.NodeID))
-	n := &Node{cfg: cfg, log: cfg.Logger, metrics: newMetrics(cfg.Metrics), tasks: newTasks(), ending: ending{reason: make(chan error, 1)}}
-	n.room = newRoom(&n.cfg)
-	registerSpace(cfg.Metrics, cfg.DataDir)
+	n := &Node{cfg: cfg, log: cfg.Logger, metrics: newMetrics(cfg.Metrics), tasks: newTaskGroup(), shutdown: shutdownState{fatalErr: make(chan error, 1)}}
+	n.memory = newMemoryPressure(&n.cfg)
+	registerDiskMetrics(cfg.Metrics, cfg.DataDir)
 	if err := n.open(ctx); err != nil {
-		n.keepFault(err)
+		n.saveFault(err)
 		ctx, cancel := context.WithTimeout(context.Background(), cfg.Timing.Close)
 		defer cancel()
-		return nil, errors.Join(n.ending.reasonFor(err), n.release(ctx))
+		return nil, errors.Join(n.shutdown.joinFatalError(err), n.closeResources(ctx))
 	}
 	return n, nil
 }
@@ -103,7 +103,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 func (n *Node) open(ctx context.Context) (err error) {
 	// 1. The data directory, and with it who this node is. Its lock comes before
 	// everything that writes.
-	if n.formation, err = clusterconfig.Open(n.cfg.Config, n.cfg.Network, n.log); err != nil {
+	if n.clusterConfig, err = clusterconfig.Open(n.cfg.Config, n.cfg.Network, n.log); err != nil {
 		return err
 	}
 	// 2. The peer port. It serves introductions from now on, so that nodes that
@@ -111,26 +111,26 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err := n.openPort(); err != nil {
 		return err
 	}
-	if !n.formation.Formed() || !n.cfg.Movable {
-		if err := n.formation.CheckReach(ctx, n.port.Requests().Addr().String()); err != nil {
+	if !n.clusterConfig.Formed() || !n.cfg.Movable {
+		if err := n.clusterConfig.CheckReach(ctx, n.port.Requests().Addr().String()); err != nil {
 			return err
 		}
 	}
 	// 3. The cluster: the one of before, or the one that forms now.
-	if _, err = n.formation.Join(ctx); err != nil {
-		n.lastAnswers()
+	if _, err = n.clusterConfig.Join(ctx); err != nil {
+		n.drainPeerServer()
 		return err
 	}
 	// 4. From here on it is known whom to talk to.
-	n.meetPeers()
+	n.connectPeers()
 	// 5. The journal, which they share, and the replicas.
-	if err := n.openJournal(); err != nil {
+	if err := n.openWAL(); err != nil {
 		return err
 	}
-	if err := n.openReplicas(); err != nil || n.ending.failed.Load() {
+	if err := n.openReplicas(); err != nil || n.shutdown.failed.Load() {
 		return err
 	}
-	return n.mended()
+	return n.clearDataFault()
 }
 
 // openPort opens the peer port and begins to serve.
@@ -139,15 +139,15 @@ func (n *Node) openPort() (err error) {
 	if err != nil {
 		return err
 	}
-	n.members = &members{
-		formation: n.formation, network: n.cfg.Network, newest: n.cfg.Newest, wayBack: wayBack{newest: n.cfg.Newest}, replicas: &n.replicas,
-		status: answers{n}.Status, fatal: n.fatal, log: n.log, news: make(chan struct{}, 1), changing: make(chan struct{}, 1),
+	n.clusterManager = &clusterManager{
+		clusterConfig: n.clusterConfig, network: n.cfg.Network, newestFormat: n.cfg.Newest, rollbackWindow: rollbackWindow{newestFormat: n.cfg.Newest}, replicas: &n.replicas,
+		localStatus: rpcServer{n}.Status, fatal: n.fatal, log: n.log, wakeCh: make(chan struct{}, 1), changePermit: make(chan struct{}, 1),
 	}
 	mux := http.NewServeMux()
-	n.formation.OnChange(n.members.change)
-	n.formation.Register(mux)
-	shardrpc.Register(mux, answers{n})
-	peerhttp.Handle(mux, lastWordPath, n.hearLastWord)
+	n.clusterConfig.OnChange(n.clusterManager.changeAsLeader)
+	n.clusterConfig.Register(mux)
+	shardrpc.Register(mux, rpcServer{n})
+	peerhttp.Handle(mux, faultReportPath, n.handleFaultReport)
 	n.server = peerhttp.NewServer(mux, n.log)
 	n.server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return clusterconfig.WithCaller(ctx, c.(clusterconfig.Caller))
@@ -156,21 +156,21 @@ func (n *Node) openPort() (err error) {
 	return nil
 }
 
-// lastAnswersLimit bounds how long a node that gives up answers the others.
-const lastAnswersLimit = time.Second
+// exitNoticeTimeout bounds how long a node that gives up answers the others.
+const exitNoticeTimeout = time.Second
 
-// lastAnswers gives the other nodes a moment to hear why the cluster can't form.
-func (n *Node) lastAnswers() {
-	ctx, cancel := context.WithTimeout(context.Background(), lastAnswersLimit)
+// drainPeerServer gives the other nodes a moment to hear why the cluster can't form.
+func (n *Node) drainPeerServer() {
+	ctx, cancel := context.WithTimeout(context.Background(), exitNoticeTimeout)
 	defer cancel()
 	_ = n.server.Shutdown(ctx) // it is closed in any case
 }
 
-// meetPeers lets other nodes' streams in, and connects to them.
-func (n *Node) meetPeers() {
+// connectPeers lets other nodes' streams in, and connects to them.
+func (n *Node) connectPeers() {
 	cluster, metrics := n.Cluster(), shardrpc.NewMetrics(n.cfg.Metrics)
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{
-		Shards: cluster.Shards, Metrics: metrics, Leaderless: n.replicas.leaderless,
+		Shards: cluster.Shards, Metrics: metrics, Leaderless: n.replicas.leaderlessSince,
 	})
 	n.dispatcher = shardrpc.NewDispatcher(shardrpc.DispatcherConfig{Directory: directory, Metrics: metrics})
 	n.peers = NewPeers(n.cfg.NodeID, directory, func(m clusterconfig.Member, addr string) *shardrpc.Client {
@@ -179,40 +179,40 @@ func (n *Node) meetPeers() {
 		})
 	})
 	n.openStreams(metrics)
-	n.members.peers, n.members.streams = n.peers, n.streams
+	n.clusterManager.peers, n.clusterManager.streams = n.peers, n.streams
 	n.Backups = backup.New(backup.Config{
 		Node: n.cfg.NodeID, DataDir: n.cfg.DataDir, Version: n.cfg.Version, Clock: n.cfg.Clock, Directory: directory, Streams: n.streams,
-		Cluster: n.Cluster, Change: n.members.change, Adopt: n.members.adopt, Replica: n.replicas.forBackup, Metrics: n.cfg.Metrics, Log: n.log,
+		Cluster: n.Cluster, Change: n.clusterManager.changeAsLeader, Adopt: n.clusterManager.adoptConfig, Replica: n.replicas.forBackup, Metrics: n.cfg.Metrics, Log: n.log,
 	})
 	n.port.Admit(cluster.ID, n.streams)
 	n.peers.Follow(cluster, n.cfg.Initial)
-	n.met.Store(n.peers)
-	directory.SetMember(n.cfg.NodeID, answers{n})
+	n.publishedPeers.Store(n.peers)
+	directory.SetMember(n.cfg.NodeID, rpcServer{n})
 	n.levels = levels.NewTable(levels.Config{Directory: directory, Changed: n.replicas.levelsChanged, Metrics: n.cfg.Metrics, Log: n.log})
 	n.tasks.run(func(ctx context.Context) {
-		if err := n.formation.Confirm(ctx); err != nil {
+		if err := n.clusterConfig.Confirm(ctx); err != nil {
 			n.fatal(err)
 		}
 	})
-	heard := func(others []shardrpc.Status, silent bool) {
-		n.lastWords.heard(others)
-		n.members.wayBack.heard(others, silent)
+	onStatuses := func(others []shardrpc.Status, someMissing bool) {
+		n.peerFaults.clearRecovered(others)
+		n.clusterManager.rollbackWindow.update(others, someMissing)
 	}
-	n.tasks.run((&peerWatch{peers: n.peers, cluster: n.Cluster, newer: n.members.fetch, clock: n.cfg.Clock, metrics: n.metrics, room: n.room, links: &n.links, heard: heard, log: n.log}).run)
+	n.tasks.run((&peerMonitor{peers: n.peers, cluster: n.Cluster, fetchConfig: n.clusterManager.fetchConfig, clock: n.cfg.Clock, metrics: n.metrics, memory: n.memory, reachability: &n.reachability, onStatuses: onStatuses, log: n.log}).run)
 }
 
 // openStreams makes the node's end of the connections with others, and says who serves what comes there.
 func (n *Node) openStreams(metrics *shardrpc.Metrics) {
-	cluster, self := n.Cluster(), n.formation.Self().Server()
+	cluster, self := n.Cluster(), n.clusterConfig.Self().Server()
 	n.streams = peernet.New(peernet.Config{
 		Cluster: cluster.ID, Self: self, Format: func() format.Version { return n.Cluster().Format }, Newest: n.cfg.Newest,
-		Dial: n.dial, Check: func(c net.Conn, as string) error {
-			return c.(clusterconfig.Caller).CheckNode(string(clusterconfig.NodeOf(as)))
+		Dial: n.dial, Check: func(c net.Conn, server string) error {
+			return c.(clusterconfig.Caller).CheckNode(string(clusterconfig.NodeOf(server)))
 		},
 		Count: metrics.Connect, Twin: n.fatal, Log: n.log,
 	})
-	shardrpc.Serve(n.streams, answers{n}, n.cfg.Traces)
-	n.raft = raftnet.New(n.streams, raftnet.Config{
+	shardrpc.Serve(n.streams, rpcServer{n}, n.cfg.Traces)
+	n.raftNet = raftnet.New(n.streams, raftnet.Config{
 		Self: raft.ServerID(self), Shards: cluster.Shards, Log: n.log, Timeout: rpcTimeout, HeartbeatDelay: n.cfg.Timing.Election * 3 / 10,
 	})
 }
@@ -227,16 +227,16 @@ func (n *Node) dial(ctx context.Context, server string) (net.Conn, error) {
 	return n.port.Dial(ctx, string(node), addr)
 }
 
-// openJournal opens the log of all replicas. In a cluster that has formed before, replicas without
+// openWAL opens the log of all replicas. In a cluster that has formed before, replicas without
 // one have lost it.
-func (n *Node) openJournal() (err error) {
-	n.journal, err = wal.Open(wal.Config{
-		Dir: filepath.Join(n.cfg.DataDir, clusterconfig.JournalDir), Shards: n.Cluster().Shards, Rebuild: n.formation.Bootstrapped(),
+func (n *Node) openWAL() (err error) {
+	n.wal, err = wal.Open(wal.Config{
+		Dir: filepath.Join(n.cfg.DataDir, clusterconfig.JournalDir), Shards: n.Cluster().Shards, Rebuild: n.clusterConfig.Bootstrapped(),
 		SegmentSize: n.cfg.Storage.SegmentSize, Recent: n.cfg.Storage.CacheSize, Deadline: n.cfg.Timing.Write,
 		Files: n.cfg.Files, Fatal: n.fatal,
 		Wrote: func(all, sync time.Duration) {
-			n.metrics.write.Observe(all.Seconds())
-			n.metrics.syncs.Observe(sync.Seconds())
+			n.metrics.walWrite.Observe(all.Seconds())
+			n.metrics.walFsync.Observe(sync.Seconds())
 		},
 	})
 	return err
@@ -249,52 +249,52 @@ func (n *Node) openReplicas() error {
 	if err := atomicfile.MakeDir(filepath.Join(n.cfg.DataDir, clusterconfig.ShardsDir)); err != nil {
 		return fmt.Errorf("create shard directory: %w", err)
 	}
-	if err := n.replicas.start(n.environment(), n.formation); err != nil {
+	if err := n.replicas.start(n.newReplicaEnv(), n.clusterConfig); err != nil {
 		return err
 	}
-	n.formation.OnNews(n.members.hear)
-	n.members.following.Go(func() { n.members.follow(n.tasks.ctx) })
+	n.clusterConfig.OnNews(n.clusterManager.fetchConfigByID)
+	n.clusterManager.running.Go(func() { n.clusterManager.run(n.tasks.ctx) })
 	if n.cfg.Metrics != nil {
 		return errors.Join(n.cfg.Metrics.Register(newFaultCollector(&n.cfg)), n.cfg.Metrics.Register(newStateCollector(n.replicas.all)), n.cfg.Metrics.Register(leader.NewCollector(n.replicas.stocks)))
 	}
 	return nil
 }
 
-// environment is what the replicas share.
-func (n *Node) environment() *environment {
-	return &environment{
-		cfg: n.cfg, cluster: n.Cluster, room: n.room, links: &n.links,
-		recorded: n.members.wake,
+// newReplicaEnv is what the replicas share.
+func (n *Node) newReplicaEnv() *replicaEnv {
+	return &replicaEnv{
+		cfg: n.cfg, cluster: n.Cluster, memory: n.memory, reachability: &n.reachability,
+		onConfigApplied: n.clusterManager.wake,
 		group: raftgroup.Config{
-			Self: raft.ServerID(n.formation.Self().Server()), Formed: n.formation.Bootstrapped(), Journal: n.journal, Net: n.raft,
-			Raft: n.cfg.raftConfig(), Before: n.askBefore(), Wall: n.cfg.Clock.Wall, Metrics: raftgroup.NewMetrics(n.cfg.Metrics), Fatal: n.fatal,
+			Self: raft.ServerID(n.clusterConfig.Self().Server()), Formed: n.clusterConfig.Bootstrapped(), Journal: n.wal, Net: n.raftNet,
+			Raft: n.cfg.raftConfig(), Before: n.fetchStartupStatuses(), Wall: n.cfg.Clock.Wall, Metrics: raftgroup.NewMetrics(n.cfg.Metrics), Fatal: n.fatal,
 		},
 		stock: leader.Config{
-			Selling: n.dispatcher.Directory().Selling, Anchors: func() int { return n.Cluster().Used() }, Former: n.replicas.former, Cluster: n.dispatcher, Levels: n.levels, Metrics: leader.NewMetrics(n.cfg.Metrics),
+			Selling: n.dispatcher.Directory().Selling, Anchors: func() int { return n.Cluster().Used() }, Former: n.replicas.readPreSplitState, Cluster: n.dispatcher, Levels: n.levels, Metrics: leader.NewMetrics(n.cfg.Metrics),
 			Reader: leader.NewReader(n.tasks.ctx, n.dispatcher, n.dispatcher.Directory().Selling),
 		},
-		statuses: n.peers.statuses, led: n.replicas.led,
+		fetchStatuses: n.peers.fetchStatuses, onLeaderReady: n.replicas.notifyLeaderReady,
 	}
 }
 
-// askBefore asks all other nodes about themselves, once for all replicas and for no longer than an election
+// fetchStartupStatuses asks all other nodes about themselves, once for all replicas and for no longer than an election
 // takes. What it returns waits for the answers.
-func (n *Node) askBefore() func(context.Context) []shardrpc.Status {
+func (n *Node) fetchStartupStatuses() func(context.Context) []shardrpc.Status {
 	var all []shardrpc.Status
-	asked := make(chan struct{})
+	fetched := make(chan struct{})
 	n.tasks.run(func(ctx context.Context) {
-		defer close(asked)
+		defer close(fetched)
 		ctx, cancel := context.WithTimeout(ctx, n.cfg.Timing.Election)
 		defer cancel()
 		var others []shardrpc.NodeID
 		for _, m := range n.Cluster().Members {
 			others = append(others, m.ID)
 		}
-		all = n.peers.statuses(ctx, others)
+		all = n.peers.fetchStatuses(ctx, others)
 	})
 	return func(ctx context.Context) []shardrpc.Status {
 		select {
-		case <-asked:
+		case <-fetched:
 			return all
 		case <-ctx.Done():
 			return nil
@@ -306,7 +306,7 @@ func (n *Node) askBefore() func(context.Context) []shardrpc.Status {
 func (n *Node) ID() shardrpc.NodeID { return n.cfg.NodeID }
 
 // Local asks this node what others ask it over the network.
-func (n *Node) Local() shardrpc.Node { return answers{n} }
+func (n *Node) Local() shardrpc.Node { return rpcServer{n} }
 
 // Dispatcher sends commands to the leader of their shard, here or elsewhere.
 func (n *Node) Dispatcher() *shardrpc.Dispatcher { return n.dispatcher }
@@ -336,4 +336,4 @@ func (n *Node) Busy() (all []allocator.SKU) {
 
 // OnLead calls f for each shard that this node leads now, and whenever it becomes ready to lead
 // one, with the term. f must not block.
-func (n *Node) OnLead(f func(shard allocator.ShardID, term uint64)) { n.replicas.notify(f) }
+func (n *Node) OnLead(f func(shard allocator.ShardID, term uint64)) { n.replicas.setLeaderCallback(f) }

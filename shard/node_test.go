@@ -25,7 +25,7 @@ import (
 // Three real nodes on loopback.
 func TestNodesOnTCP(t *testing.T) {
 	c := newTestCluster(t, 3, 2, func(cfg *Config) { cfg.Clock = nil })
-	taken := &takenPorts{}
+	taken := &reservedPorts{}
 	for i := range c.base.Initial {
 		c.base.Initial[i].Addr = taken.listen(t)
 	}
@@ -52,9 +52,9 @@ func TestNodesOnTCP(t *testing.T) {
 	}
 	defer c.stopAll()
 	for s := range 2 {
-		c.leader(allocator.ShardID(s))
+		c.waitForLeader(allocator.ShardID(s))
 		for name, n := range c.nodes {
-			c.put(n, allocator.ShardID(s), skuOn(allocator.ShardID(s), 2, name))
+			c.createSKU(n, allocator.ShardID(s), skuAnchoredOn(allocator.ShardID(s), 2, name))
 		}
 	}
 	for _, n := range nodes {
@@ -62,18 +62,18 @@ func TestNodesOnTCP(t *testing.T) {
 	}
 }
 
-// takenPorts is TCP on listeners that were opened before, so that their ports
+// reservedPorts is TCP on listeners that were opened before, so that their ports
 // can be written into the lists.
-type takenPorts struct {
+type reservedPorts struct {
 	peerport.TCP
 	mu   sync.Mutex
 	open map[string]net.Listener
 }
 
-func (p *takenPorts) listen(t *testing.T) (addr string) {
+func (p *reservedPorts) listen(t *testing.T) (addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, err)
+	must(t, err)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open == nil {
@@ -83,7 +83,7 @@ func (p *takenPorts) listen(t *testing.T) (addr string) {
 	return l.Addr().String()
 }
 
-func (p *takenPorts) Listen(addr string) (net.Listener, error) {
+func (p *reservedPorts) Listen(addr string) (net.Listener, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := p.open[addr]
@@ -98,7 +98,7 @@ func (p *takenPorts) Listen(addr string) (net.Listener, error) {
 func checkMetrics(t *testing.T, n *Node) {
 	t.Helper()
 	families, err := n.cfg.Metrics.(*prometheus.Registry).Gather()
-	check(t, err)
+	must(t, err)
 	have := map[string]int{}
 	for _, f := range families {
 		have[f.GetName()] = len(f.GetMetric())
@@ -125,15 +125,15 @@ func TestPortInUse(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		l, err := c.net.Host("n1").Listen("n1")
-		check(t, err)
+		must(t, err)
 		defer l.Close()
-		says(t, openErrors(t, time.Minute, c.config("n1"))[0], "open the peer port", "n1", "already in use")
+		assertContains(t, mustFailToOpen(t, time.Minute, c.config("n1"))[0], "open the peer port", "n1", "already in use")
 	})
 }
 
 func TestConfigIsValidated(t *testing.T) {
 	good := newTestCluster(t, 3, 1, nil).config("n1")
-	check(t, good.Validate())
+	must(t, good.Validate())
 	tests := map[string]struct {
 		change func(*Config)
 		want   string
@@ -167,9 +167,9 @@ func TestGracefulStop(t *testing.T) {
 		c := newTestCluster(t, 3, 4, nil)
 		c.startAll()
 		defer c.stopAll()
-		leader := c.leader(0)
+		leader := c.waitForLeader(0)
 		for s := range 4 {
-			c.leader(allocator.ShardID(s))
+			c.waitForLeader(allocator.ShardID(s))
 		}
 		answers := make(chan raftfsm.Completion, 100)
 		for i := range 100 {
@@ -187,7 +187,7 @@ func TestGracefulStop(t *testing.T) {
 			}
 		}
 		for s := range 4 {
-			c.leader(allocator.ShardID(s))
+			c.waitForLeader(allocator.ShardID(s))
 		}
 		if d := time.Since(began); d > 400*time.Millisecond {
 			t.Errorf("the others took over after %v, which is an election", d)
@@ -207,7 +207,7 @@ func TestStopWhileForming(t *testing.T) {
 		}
 		c.startAll()
 		defer c.stopAll()
-		c.leader(0)
+		c.waitForLeader(0)
 	})
 }
 
@@ -230,57 +230,57 @@ func TestMoreNodesThanReplicas(t *testing.T) {
 				t.Errorf("shard %d has %d hosts", s, hosts)
 			}
 			for name, n := range c.nodes {
-				c.put(n, s, skuOn(s, shards, name))
+				c.createSKU(n, s, skuAnchoredOn(s, shards, name))
 			}
 		}
 	})
 }
 
 // A damaged journal keeps the node from starting, and moving it away has all replicas rebuilt.
-func TestDamagedJournal(t *testing.T) {
+func TestCorruptWAL(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
 		c.startAll()
 		defer c.stopAll()
 		for i := range 5 {
-			c.put(c.leader(1), 1, skuOn(1, 2, fmt.Sprint(i)))
+			c.createSKU(c.waitForLeader(1), 1, skuAnchoredOn(1, 2, fmt.Sprint(i)))
 		}
 		c.stop("n1")
 		dir := filepath.Join(c.config("n1").DataDir, clusterconfig.JournalDir)
-		flip(t, filepath.Join(dir, "000001.log"), 0.0002)
-		says(t, refusesDamage(t, c.config("n1")), "000001.log", "at offset", "followed by a valid one", "move the directory "+dir)
+		corruptByte(t, filepath.Join(dir, "000001.log"), 0.0002)
+		assertContains(t, mustRejectCorruptNode(t, c.config("n1")), "000001.log", "at offset", "followed by a valid one", "move the directory "+dir)
 
 		status := func(of string) shardrpc.Status {
 			s, err := c.nodes[of].Local().Status(t.Context())
-			check(t, err)
+			must(t, err)
 			return s
 		}
 		if f := status("n2").Ended["n1"]; f == nil || f.Shard != nil || !f.Data || !strings.Contains(f.Reason, "000001.log") {
 			t.Errorf("while it is down another one tells %+v", f)
 		}
 
-		check(t, os.Rename(dir, dir+"-damaged"))
+		must(t, os.Rename(dir, dir+"-damaged"))
 		c.start("n1")
 		eventually(t, "nobody tells of what is mended", func() bool { return status("n1").Fault == nil && status("n2").Ended == nil })
 		for shard := range allocator.ShardID(2) {
-			eventually(t, "it votes again", func() bool { return !c.nodes["n1"].journal.Log(int(shard)).Votes().Withheld() })
+			eventually(t, "it votes again", func() bool { return !c.nodes["n1"].wal.Log(int(shard)).Votes().Withheld() })
 		}
-		if !knows(c.nodes["n1"], 1, skuOn(1, 2, "4")) {
+		if !hasSKU(c.nodes["n1"], 1, skuAnchoredOn(1, 2, "4")) {
 			t.Error("it votes without what the others have")
 		}
 	})
 }
 
 // The state machine's fatal errors end the node.
-func TestFatalIsToldOnce(t *testing.T) {
+func TestFatalIsReportedOnce(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
-		leader := c.leader(0)
-		leader.fatal(&brokenError{0, errors.New("replicas differ")})
+		leader := c.waitForLeader(0)
+		leader.fatal(&stateMachineError{0, errors.New("replicas differ")})
 		leader.fatal(errors.New("and again"))
-		says(t, (<-leader.Fatal()).Error(), "replicas differ")
+		assertContains(t, (<-leader.Fatal()).Error(), "replicas differ")
 		if len(leader.Fatal()) != 0 {
 			t.Error("it was told twice")
 		}
@@ -289,7 +289,7 @@ func TestFatalIsToldOnce(t *testing.T) {
 		}
 		delete(c.nodes, string(leader.ID()))
 		defer leader.Close(context.Background())
-		if next := c.leader(0); next.ID() == leader.ID() {
+		if next := c.waitForLeader(0); next.ID() == leader.ID() {
 			t.Error("the node goes on")
 		}
 	})
@@ -302,7 +302,7 @@ func TestFailedNodeClosesAtOnce(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
-		leader := c.leader(0)
+		leader := c.waitForLeader(0)
 		delete(c.nodes, string(leader.ID()))
 		c.disks[string(leader.ID())].Fill(true)
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -311,8 +311,8 @@ func TestFailedNodeClosesAtOnce(t *testing.T) {
 			t.Fatal("it was applied without a disk")
 		}
 		began := time.Now()
-		check(t, leader.Close(context.Background()))
-		if took := time.Since(began); took > 2*failedCloseLimit {
+		must(t, leader.Close(context.Background()))
+		if took := time.Since(began); took > 2*failedCloseTimeout {
 			t.Errorf("closing took %v", took)
 		}
 	})

@@ -19,14 +19,14 @@ type Peers struct {
 	directory *shardrpc.Directory
 	connect   func(m clusterconfig.Member, addr string) *shardrpc.Client
 
-	mu  sync.Mutex
-	all map[shardrpc.NodeID]peer
+	mu   sync.Mutex
+	byID map[shardrpc.NodeID]peer
 }
 
 // NewPeers makes peers without any, for the node self, or for a router if that is empty. The directory
 // is told who there is.
 func NewPeers(self shardrpc.NodeID, directory *shardrpc.Directory, connect func(m clusterconfig.Member, addr string) *shardrpc.Client) *Peers {
-	return &Peers{self: self, directory: directory, connect: connect, all: make(map[shardrpc.NodeID]peer)}
+	return &Peers{self: self, directory: directory, connect: connect, byID: make(map[shardrpc.NodeID]peer)}
 }
 
 // peer is another node.
@@ -42,21 +42,21 @@ func (p *Peers) Follow(c *clusterconfig.Cluster, known []clusterconfig.Peer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.directory.SetSelling(c.Selling())
-	for id, old := range p.all {
+	for id, old := range p.byID {
 		if m, ok := c.Member(id); !ok || m.Server() != old.server {
-			delete(p.all, id)
+			delete(p.byID, id)
 			p.directory.RemoveMember(id)
 			old.client.Close() // nobody needs it any more
 		}
 	}
-	for _, at := range c.Peers(known) {
-		if _, ok := p.all[at.ID]; ok || at.ID == p.self {
+	for _, target := range c.Peers(known) {
+		if _, ok := p.byID[target.ID]; ok || target.ID == p.self {
 			continue
 		}
-		m, _ := c.Member(at.ID)
-		client := p.connect(m, at.Addr)
-		p.all[at.ID] = peer{at, m.Server(), client}
-		p.directory.SetMember(at.ID, client)
+		m, _ := c.Member(target.ID)
+		client := p.connect(m, target.Addr)
+		p.byID[target.ID] = peer{target, m.Server(), client}
+		p.directory.SetMember(target.ID, client)
 	}
 }
 
@@ -64,7 +64,7 @@ func (p *Peers) Follow(c *clusterconfig.Cluster, known []clusterconfig.Peer) {
 func (p *Peers) addr(id shardrpc.NodeID) (string, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	peer, ok := p.all[id]
+	peer, ok := p.byID[id]
 	return peer.Addr, ok
 }
 
@@ -72,34 +72,34 @@ func (p *Peers) addr(id shardrpc.NodeID) (string, bool) {
 func (p *Peers) Relocate(id shardrpc.NodeID, addr string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	peer, ok := p.all[id]
+	peer, ok := p.byID[id]
 	if !ok || peer.Addr == addr {
 		return false
 	}
 	peer.Addr = addr
-	p.all[id] = peer
+	p.byID[id] = peer
 	peer.client.SetAddress(addr)
 	return true
 }
 
-// others are the other nodes, in order.
-func (p *Peers) others() (others []peer) {
+// list are the other nodes, in order.
+func (p *Peers) list() (others []peer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, peer := range p.all {
+	for _, peer := range p.byID {
 		others = append(others, peer)
 	}
 	slices.SortFunc(others, func(a, b peer) int { return cmp.Compare(a.ID, b.ID) })
 	return others
 }
 
-// reached are the nodes that this one is connected with; nil: it has not met the others yet.
-func (p *Peers) reached() []shardrpc.NodeID {
+// connectedIDs are the nodes that this one is connected with; nil: it has not met the others yet.
+func (p *Peers) connectedIDs() []shardrpc.NodeID {
 	if p == nil {
 		return nil
 	}
 	all := []shardrpc.NodeID{}
-	for _, peer := range p.others() {
+	for _, peer := range p.list() {
 		if peer.client.Down().IsZero() {
 			all = append(all, peer.ID)
 		}
@@ -107,13 +107,13 @@ func (p *Peers) reached() []shardrpc.NodeID {
 	return all
 }
 
-// lost are the other nodes, with the time when the connection was lost.
-func (p *Peers) lost() map[shardrpc.NodeID]time.Time {
+// disconnectedSince are the other nodes, with the time when the connection was lost.
+func (p *Peers) disconnectedSince() map[shardrpc.NodeID]time.Time {
 	if p == nil {
 		return nil
 	}
 	all := make(map[shardrpc.NodeID]time.Time)
-	for _, peer := range p.others() {
+	for _, peer := range p.list() {
 		if down := peer.client.Down(); !down.IsZero() {
 			all[peer.ID] = down
 		}
@@ -124,7 +124,7 @@ func (p *Peers) lost() map[shardrpc.NodeID]time.Time {
 // Addresses are where the other nodes are. Those that can't be reached come last: a machine that is gone lets who asks
 // it wait.
 func (p *Peers) Addresses() (all []clusterconfig.Peer) {
-	others := p.others()
+	others := p.list()
 	slices.SortStableFunc(others, func(a, b peer) int { return a.client.Down().Compare(b.client.Down()) })
 	for _, peer := range others {
 		all = append(all, peer.Peer)
@@ -132,49 +132,49 @@ func (p *Peers) Addresses() (all []clusterconfig.Peer) {
 	return all
 }
 
-// statuses asks nodes about themselves, all at once, and returns what was
+// fetchStatuses asks nodes about themselves, all at once, and returns what was
 // answered before ctx ended. While others are waited for, the clocks in an answer go on.
-func (p *Peers) statuses(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status {
+func (p *Peers) fetchStatuses(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status {
 	var mu sync.Mutex
 	var all []shardrpc.Status
-	var came []time.Time
-	var questions sync.WaitGroup
-	for _, peer := range p.others() {
+	var receivedAt []time.Time
+	var requests sync.WaitGroup
+	for _, peer := range p.list() {
 		if !slices.Contains(nodes, peer.ID) {
 			continue
 		}
-		questions.Go(func() {
+		requests.Go(func() {
 			s, err := peer.client.Status(ctx)
 			if err != nil {
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			all, came = append(all, s), append(came, time.Now())
+			all, receivedAt = append(all, s), append(receivedAt, time.Now())
 		})
 	}
-	questions.Wait()
+	requests.Wait()
 	for i := range all {
-		advance(&all[i], time.Since(came[i]))
+		advanceClocks(&all[i], time.Since(receivedAt[i]))
 	}
 	return all
 }
 
-// advance sets the clocks in a status forward.
-func advance(s *shardrpc.Status, by time.Duration) {
+// advanceClocks sets the clocks in a status forward.
+func advanceClocks(s *shardrpc.Status, elapsed time.Duration) {
 	if !s.WallClock.IsZero() {
-		s.WallClock = s.WallClock.Add(by)
+		s.WallClock = s.WallClock.Add(elapsed)
 	}
 	for i := range s.Shards {
 		if s.Shards[i].LogTime > 0 {
-			s.Shards[i].LogTime += allocator.Millis(by.Milliseconds())
+			s.Shards[i].LogTime += allocator.Millis(elapsed.Milliseconds())
 		}
 	}
 }
 
 // Close ends all clients.
 func (p *Peers) Close() {
-	for _, peer := range p.others() {
+	for _, peer := range p.list() {
 		peer.client.Close()
 	}
 }

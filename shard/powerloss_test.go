@@ -28,17 +28,17 @@ import (
 const (
 	stormSeedEnv = "STOCKADE_TEST_SEED" // repeats the draws of a run
 
-	// powerLossDir is set in the process that is recorded: where its nodes are.
-	powerLossDir = "POWERLOSS_DIR"
-	// powerLossMoments is how many moments are looked at.
-	powerLossMoments = "POWERLOSS_MOMENTS"
-	// powerLossLeft is a directory that a failure was kept in, to be looked at again.
-	powerLossLeft = "POWERLOSS_LEFT"
+	// powerLossDirEnv is set in the process that is recorded: where its nodes are.
+	powerLossDirEnv = "POWERLOSS_DIR"
+	// powerLossMomentsEnv is how many moments are looked at.
+	powerLossMomentsEnv = "POWERLOSS_MOMENTS"
+	// powerLossReplayEnv is a directory that a failure was kept in, to be looked at again.
+	powerLossReplayEnv = "POWERLOSS_LEFT"
 
-	powerLossShards = 2
-	powerLossStock  = 1000
-	powerLossMarks  = "marks"
-	usualMoments    = 60
+	powerLossShards    = 2
+	powerLossStock     = 1000
+	clientLogFile      = "marks"
+	defaultCrashPoints = 60
 )
 
 // TestPowerLoss takes the power from a whole cluster at random moments of its life,
@@ -47,123 +47,125 @@ const (
 // that was answered before. Every file counts here: logs, their lists, votes, snapshots,
 // who the node is.
 func TestPowerLoss(t *testing.T) {
-	if dir := os.Getenv(powerLossDir); dir != "" {
-		simtime.Test(t, func(t *testing.T) { newLosing(t, dir).live() })
+	if dir := os.Getenv(powerLossDirEnv); dir != "" {
+		simtime.Test(t, func(t *testing.T) { newPowerLossCluster(t, dir).runWorkload() })
 		return
 	}
-	if kept := os.Getenv(powerLossLeft); kept != "" {
+	if kept := os.Getenv(powerLossReplayEnv); kept != "" {
 		left := t.TempDir()
 		copyDir(t, kept, left)
-		simtime.Test(t, func(t *testing.T) { newLosing(t, left).goOn(readAll(t, filepath.Join(kept, powerLossMarks))) })
+		simtime.Test(t, func(t *testing.T) {
+			newPowerLossCluster(t, left).restartAndVerify(readAll(t, filepath.Join(kept, clientLogFile)))
+		})
 		return
 	}
-	losePower(t)
+	runPowerLossTest(t)
 }
 
-// losePower records a cluster's life and starts it again from what is left of moments of
+// runPowerLossTest records a cluster's life and starts it again from what is left of moments of
 // it. Some of these lives are recorded as well, and end as suddenly.
-func losePower(t *testing.T) {
-	p := powerLoss{t: t, moments: usualMoments}
+func runPowerLossTest(t *testing.T) {
+	p := powerLoss{t: t, crashPoints: defaultCrashPoints}
 	seed := rand.Uint64()
 	var err error
 	if fixed := os.Getenv(stormSeedEnv); fixed != "" {
 		seed, err = strconv.ParseUint(fixed, 10, 64)
-		check(t, err)
+		must(t, err)
 	}
-	if asked := os.Getenv(powerLossMoments); asked != "" {
-		p.moments, err = strconv.Atoi(asked)
-		check(t, err)
+	if asked := os.Getenv(powerLossMomentsEnv); asked != "" {
+		p.crashPoints, err = strconv.Atoi(asked)
+		must(t, err)
 	}
 	t.Logf("%s=%d draws the same, of another recording", stormSeedEnv, seed)
 	p.random = rand.New(rand.NewPCG(seed, 0))
-	life := p.record(t.TempDir())
+	recording := p.record(t.TempDir())
 	for i := range 3 {
-		for _, says := range []string{`rename .*/n%d/.*/snapshots/.*\.tmp to `, `remove .*/n%d/.*/snapshots/`, `rename .*/n%d/cluster\.json`, `begin sync .*/n%d/journal/.*\.log`, `begin sync .*/n%d/journal/votes\.db`} {
-			if says = fmt.Sprintf(says, i+1); !life.Find(regexp.MustCompile(says)) {
-				t.Errorf("the recording has nothing like %q", says)
+		for _, pattern := range []string{`rename .*/n%d/.*/snapshots/.*\.tmp to `, `remove .*/n%d/.*/snapshots/`, `rename .*/n%d/cluster\.json`, `begin sync .*/n%d/journal/.*\.log`, `begin sync .*/n%d/journal/votes\.db`} {
+			if pattern = fmt.Sprintf(pattern, i+1); !recording.Find(regexp.MustCompile(pattern)) {
+				t.Errorf("the recording has nothing like %q", pattern)
 			}
 		}
 	}
-	p.end(life.Disk(), life, p.moments/2)
-	for range max(1, p.moments/60) {
-		p.again(life)
+	p.crashAtRandomPoints(recording.Disk(), recording, p.crashPoints/2)
+	for range max(1, p.crashPoints/60) {
+		p.crashDuringRecovery(recording)
 	}
 }
 
 // powerLoss takes the power at moments of recorded lives.
 type powerLoss struct {
-	t       *testing.T
-	moments int
-	random  *rand.Rand
+	t           *testing.T
+	crashPoints int
+	random      *rand.Rand
 }
 
-// again records what a cluster does that was killed, or lost its power, at some moment.
-func (p *powerLoss) again(first *crashdisk.Recording) {
+// crashDuringRecovery records what a cluster does that was killed, or lost its power, at some moment.
+func (p *powerLoss) crashDuringRecovery(first *crashdisk.Recording) {
 	if p.t.Failed() {
 		return
 	}
 	before := first.Disk()
 	at := p.random.IntN(first.Len() + 1)
-	check(p.t, before.Go(at))
+	must(p.t, before.Go(at))
 	l, root := crashdisk.Draw(p.random), p.t.TempDir()
-	check(p.t, before.Leave(root, l, p.random))
-	marks := filepath.Join(root, powerLossMarks)
-	check(p.t, os.WriteFile(marks, before.Content(powerLossMarks), atomicfile.FileMode)) // clients have no power failure
+	must(p.t, before.Leave(root, l, p.random))
+	marks := filepath.Join(root, clientLogFile)
+	must(p.t, os.WriteFile(marks, before.Content(clientLogFile), atomicfile.FileMode)) // clients have no power failure
 	found := p.t.TempDir()
 	copyDir(p.t, root, found)
 	second := p.record(root)
 	p.t.Logf("at %d left is %s", at, l)
 	if l == crashdisk.Everything { // it was killed: the disk does not have it all
 		before.Continue(second)
-		p.end(before, second, 30)
+		p.crashAtRandomPoints(before, second, 30)
 		return
 	}
 	disk, err := second.DiskOn(found)
-	check(p.t, err)
-	p.end(disk, second, 30)
+	must(p.t, err)
+	p.crashAtRandomPoints(disk, second, 30)
 }
 
-// end ends a recorded life at random moments, and has clusters go on from there.
-func (p *powerLoss) end(disk *crashdisk.Disk, life *crashdisk.Recording, count int) {
+// crashAtRandomPoints ends a recorded life at random moments, and has clusters go on from there.
+func (p *powerLoss) crashAtRandomPoints(disk *crashdisk.Disk, recording *crashdisk.Recording, count int) {
 	moments := make([]int, count)
 	for i := range moments {
-		moments[i] = life.Moment(p.random)
+		moments[i] = recording.Moment(p.random)
 	}
 	slices.Sort(moments)
-	p.t.Logf("%d of %d moments", count, life.Len())
+	p.t.Logf("%d of %d moments", count, recording.Len())
 	for _, at := range moments {
-		check(p.t, disk.Go(at))
-		if !p.goOn(disk, at) {
+		must(p.t, disk.Go(at))
+		if !p.checkRecovery(disk, at) {
 			for i := max(0, at-30); i < at; i++ {
-				p.t.Log(life.Step(i))
+				p.t.Log(recording.Step(i))
 			}
 			return
 		}
 	}
 }
 
-// goOn has a cluster go on from what is left, which is kept if it does not.
-func (p *powerLoss) goOn(disk *crashdisk.Disk, at int) bool {
+// checkRecovery has a cluster go on from what is left, which is kept if it does not.
+func (p *powerLoss) checkRecovery(disk *crashdisk.Disk, at int) bool {
 	dir, err := os.MkdirTemp("", "powerloss-*")
-	check(p.t, err)
-	left, marks := p.t.TempDir(), disk.Content(powerLossMarks)
-	what, err := p.leave(disk, dir)
-	check(p.t, err)
-	check(p.t, os.WriteFile(filepath.Join(dir, powerLossMarks), marks, atomicfile.FileMode)) // clients have no power failure
+	must(p.t, err)
+	left, marks := p.t.TempDir(), disk.Content(clientLogFile)
+	what, err := p.writeCrashImage(disk, dir)
+	must(p.t, err)
+	must(p.t, os.WriteFile(filepath.Join(dir, clientLogFile), marks, atomicfile.FileMode)) // clients have no power failure
 	copyDir(p.t, dir, left)
 	ok := p.t.Run(fmt.Sprintf("%d, left is %s", at, what), func(t *testing.T) {
-		simtime.Test(t, func(t *testing.T) { newLosing(t, left).goOn(marks) })
+		simtime.Test(t, func(t *testing.T) { newPowerLossCluster(t, left).restartAndVerify(marks) })
 	})
 	if !ok {
-		p.t.Logf("again: %s=%s go test -count=1 -run '^TestPowerLoss$' ./shard", powerLossLeft, dir)
+		p.t.Logf("again: %s=%s go test -count=1 -run '^TestPowerLoss$' ./shard", powerLossReplayEnv, dir)
 		return false
 	}
-	check(p.t, errors.Join(os.RemoveAll(left), os.RemoveAll(dir)))
+	must(p.t, errors.Join(os.RemoveAll(left), os.RemoveAll(dir)))
 	return true
 }
 
-// leave draws what is left, of all hosts alike or of each for itself.
-func (p *powerLoss) leave(disk *crashdisk.Disk, dir string) (what string, err error) {
+// writeCrashImage draws what is left, of all hosts alike or of each for itself.
+func (p *powerLoss) writeCrashImage(disk *crashdisk.Disk, dir string) (what string, err error) {
 	if p.random.IntN(3) == 0 {
 		return disk.LeaveEach(dir, p.random)
 	}
@@ -184,29 +186,29 @@ func (p *powerLoss) record(root string) *crashdisk.Recording {
 	trace := filepath.Join(p.t.TempDir(), "trace")
 	args := crashdisk.Command(trace, os.Args[0], "-test.run", "^"+p.t.Name()+"$", "-test.count", "1")
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Env = append(os.Environ(), powerLossDir+"="+root)
+	cmd.Env = append(os.Environ(), powerLossDirEnv+"="+root)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		p.t.Fatalf("record: %v\n%s", err, out)
 	}
 	file, err := os.Open(trace)
-	check(p.t, err)
+	must(p.t, err)
 	defer file.Close()
-	life, err := crashdisk.Read(file, root)
-	check(p.t, err)
-	return life
+	recording, err := crashdisk.Read(file, root)
+	must(p.t, err)
+	return recording
 }
 
-// losing is a cluster whose power will fail.
-type losing struct {
-	t     *testing.T
-	c     *testCluster
-	sku   [powerLossShards]string
-	marks *os.File
-	asked uint32
+// powerLossCluster is a cluster whose power will fail.
+type powerLossCluster struct {
+	t            *testing.T
+	c            *testCluster
+	sku          [powerLossShards]string
+	clientLog    *os.File
+	requestCount uint32
 }
 
-func newLosing(t *testing.T, dir string) *losing {
-	l := &losing{t: t}
+func newPowerLossCluster(t *testing.T, dir string) *powerLossCluster {
+	l := &powerLossCluster{t: t}
 	l.c = newTestCluster(t, 3, powerLossShards, func(cfg *Config) {
 		cfg.Storage.SegmentSize = testSegment
 		cfg.Storage.SnapshotEvery = time.Second
@@ -215,45 +217,45 @@ func newLosing(t *testing.T, dir string) *losing {
 	})
 	l.c.dir, l.c.disks = dir, nil // what is recorded is on a real one
 	for i := range l.sku {
-		l.sku[i] = skuOn(allocator.ShardID(i), powerLossShards, "hot")
+		l.sku[i] = skuAnchoredOn(allocator.ShardID(i), powerLossShards, "hot")
 	}
 	return l
 }
 
-// mark notes what was asked or answered, in a file that is recorded with the others.
-func (l *losing) mark(format string, args ...any) {
-	_, err := fmt.Fprintf(l.marks, format+"\n", args...)
-	check(l.t, err)
+// logClientEvent notes what was asked or answered, in a file that is recorded with the others.
+func (l *powerLossCluster) logClientEvent(format string, args ...any) {
+	_, err := fmt.Fprintf(l.clientLog, format+"\n", args...)
+	must(l.t, err)
 }
 
-// live is the life that is recorded: the first one, or one after a failure.
-func (l *losing) live() {
-	marks := filepath.Join(l.c.dir, powerLossMarks)
+// runWorkload is the life that is recorded: the first one, or one after a failure.
+func (l *powerLossCluster) runWorkload() {
+	marks := filepath.Join(l.c.dir, clientLogFile)
 	before, err := os.ReadFile(marks)
 	if !errors.Is(err, fs.ErrNotExist) {
-		check(l.t, err)
+		must(l.t, err)
 	}
-	l.asked = uint32(bytes.Count(before, []byte("asked")))
-	l.marks, err = os.OpenFile(marks, os.O_CREATE|os.O_APPEND|os.O_WRONLY, atomicfile.FileMode)
-	check(l.t, err)
-	defer l.marks.Close()
+	l.requestCount = uint32(bytes.Count(before, []byte("asked")))
+	l.clientLog, err = os.OpenFile(marks, os.O_CREATE|os.O_APPEND|os.O_WRONLY, atomicfile.FileMode)
+	must(l.t, err)
+	defer l.clientLog.Close()
 	l.c.startAll()
 	defer l.c.stopAll()
 	for shard := range allocator.ShardID(powerLossShards) {
-		l.c.leader(shard)
+		l.c.waitForLeader(shard)
 		put := putSKU(l.sku[shard], powerLossStock) // again, if it was there
 		put.Policy = allocator.Policy{DefaultTTL: 3_600_000, MaxTTL: 3_600_000}
 		l.c.apply(l.c.nodes["n1"], shard, put.AppendTo(nil))
-		l.mark("created %d", shard)
+		l.logClientEvent("created %d", shard)
 	}
 	l.sell(40)
-	if l.asked > 40 {
+	if l.requestCount > 40 {
 		return // it is how it starts that counts
 	}
 	name := func() string { return fmt.Sprintf("n%d", 1+rand.IntN(3)) }
 	events := []func(){
-		func() { l.withoutOne(name()) },
-		func() { l.overruled(allocator.ShardID(rand.IntN(powerLossShards))) },
+		func() { l.sellWithoutNode(name()) },
+		func() { l.forceLogTruncation(allocator.ShardID(rand.IntN(powerLossShards))) },
 		func() {
 			stopped := name()
 			l.c.stop(stopped)
@@ -269,30 +271,30 @@ func (l *losing) live() {
 }
 
 // sell sells some units, and confirms and cancels some.
-func (l *losing) sell(units int) {
+func (l *powerLossCluster) sell(units int) {
 	for i := range units {
-		shard := allocator.ShardID(l.asked % powerLossShards)
-		l.asked++
-		l.mark("asked %d", shard)
-		res := l.c.apply(l.c.leader(shard), shard, l.reserve(l.asked).AppendTo(nil))
+		shard := allocator.ShardID(l.requestCount % powerLossShards)
+		l.requestCount++
+		l.logClientEvent("asked %d", shard)
+		res := l.c.apply(l.c.waitForLeader(shard), shard, l.reserve(l.requestCount).AppendTo(nil))
 		id := res.Reservation.ID
-		l.mark("reserved %d %d %d", l.asked, id.Shard, id.Seq)
+		l.logClientEvent("reserved %d %d %d", l.requestCount, id.Shard, id.Seq)
 		switch i % 4 {
 		case 0:
-			l.c.apply(l.c.leader(shard), shard, (&allocator.Confirm{ID: id}).AppendTo(nil))
-			l.mark("confirmed %d %d %d", l.asked, id.Shard, id.Seq)
+			l.c.apply(l.c.waitForLeader(shard), shard, (&allocator.Confirm{ID: id}).AppendTo(nil))
+			l.logClientEvent("confirmed %d %d %d", l.requestCount, id.Shard, id.Seq)
 		case 2, 3: // so that logs have segments
-			l.c.putLarge(l.c.leader(shard), shard, fmt.Sprintf("large-%d", l.asked))
+			l.c.createLargeSKU(l.c.waitForLeader(shard), shard, fmt.Sprintf("large-%d", l.requestCount))
 		case 1:
-			l.mark("cancels %d", shard)
-			l.c.apply(l.c.leader(shard), shard, (&allocator.Cancel{ID: id}).AppendTo(nil))
-			l.mark("canceled %d %d %d", l.asked, id.Shard, id.Seq)
+			l.logClientEvent("cancels %d", shard)
+			l.c.apply(l.c.waitForLeader(shard), shard, (&allocator.Cancel{ID: id}).AppendTo(nil))
+			l.logClientEvent("canceled %d %d %d", l.requestCount, id.Shard, id.Seq)
 		}
 	}
 }
 
 // reserve asks for a unit with a key made of a number.
-func (l *losing) reserve(no uint32) *allocator.Reserve {
+func (l *powerLossCluster) reserve(no uint32) *allocator.Reserve {
 	sku := l.sku[(no-1)%powerLossShards]
 	cmd := &allocator.Reserve{Body: 1, Lines: []allocator.Line{{SKU: allocator.SKU(sku), Quantity: 1}}}
 	cmd.Key[0] = 9
@@ -300,8 +302,8 @@ func (l *losing) reserve(no uint32) *allocator.Reserve {
 	return cmd
 }
 
-// withoutOne sells without a node until the others have cut their logs: it needs a snapshot.
-func (l *losing) withoutOne(name string) {
+// sellWithoutNode sells without a node until the others have cut their logs: it needs a snapshot.
+func (l *powerLossCluster) sellWithoutNode(name string) {
 	lost := l.c.nodes[name]
 	l.c.net.Isolate(name, true)
 	delete(l.c.nodes, name)
@@ -311,12 +313,12 @@ func (l *losing) withoutOne(name string) {
 	}
 	l.c.net.Isolate(name, false)
 	l.c.nodes[name] = lost
-	l.agree()
+	l.waitForConvergence()
 }
 
-// overruled cuts off a leader whose log gets an entry that nobody else has, and is cut.
-func (l *losing) overruled(shard allocator.ShardID) {
-	leader := l.c.leader(shard)
+// forceLogTruncation cuts off a leader whose log gets an entry that nobody else has, and is cut.
+func (l *powerLossCluster) forceLogTruncation(shard allocator.ShardID) {
+	leader := l.c.waitForLeader(shard)
 	name := string(leader.ID())
 	l.c.net.Isolate(name, true)
 	answer := make(chan shardrpc.Response, 1)
@@ -329,11 +331,11 @@ func (l *losing) overruled(shard allocator.ShardID) {
 	<-answer
 	l.c.net.Isolate(name, false)
 	l.c.nodes[name] = leader
-	l.agree()
+	l.waitForConvergence()
 }
 
-// agree waits until all nodes have applied the same.
-func (l *losing) agree() {
+// waitForConvergence waits until all nodes have applied the same.
+func (l *powerLossCluster) waitForConvergence() {
 	l.t.Helper()
 	for shard := range allocator.ShardID(powerLossShards) {
 		eventually(l.t, fmt.Sprintf("the replicas of shard %d have applied the same", shard), func() bool {
@@ -351,17 +353,17 @@ func (l *losing) agree() {
 	}
 }
 
-// marked is what clients knew when the power failed.
-type marked struct {
-	created [powerLossShards]bool
-	asked   [powerLossShards]int // how many reservations
-	cancels [powerLossShards]int // how many of them were to be canceled
-	status  map[allocator.ReservationID]allocator.Status
-	key     map[allocator.ReservationID]uint32
+// clientKnowledge is what clients knew when the power failed.
+type clientKnowledge struct {
+	created   [powerLossShards]bool
+	requested [powerLossShards]int // how many reservations
+	cancels   [powerLossShards]int // how many of them were to be canceled
+	status    map[allocator.ReservationID]allocator.Status
+	key       map[allocator.ReservationID]uint32
 }
 
-func readMarks(t *testing.T, marks []byte) marked {
-	k := marked{status: map[allocator.ReservationID]allocator.Status{}, key: map[allocator.ReservationID]uint32{}}
+func parseClientLog(t *testing.T, marks []byte) clientKnowledge {
+	k := clientKnowledge{status: map[allocator.ReservationID]allocator.Status{}, key: map[allocator.ReservationID]uint32{}}
 	statuses := map[string]allocator.Status{
 		"reserved": allocator.StatusReserved, "confirmed": allocator.StatusConfirmed, "canceled": allocator.StatusCanceled,
 	}
@@ -374,7 +376,7 @@ func readMarks(t *testing.T, marks []byte) marked {
 		case n == 2 && what == "created":
 			k.created[no] = true
 		case n == 2 && what == "asked":
-			k.asked[no]++
+			k.requested[no]++
 		case n == 2 && what == "cancels":
 			k.cancels[no]++
 		case n == 4:
@@ -386,18 +388,18 @@ func readMarks(t *testing.T, marks []byte) marked {
 	return k
 }
 
-// goOn starts the cluster from what is left, and looks for what clients were told.
-func (l *losing) goOn(marks []byte) {
-	k := readMarks(l.t, marks)
+// restartAndVerify starts the cluster from what is left, and looks for what clients were told.
+func (l *powerLossCluster) restartAndVerify(marks []byte) {
+	k := parseClientLog(l.t, marks)
 	l.c.startAll()
 	defer l.c.stopAll()
 	for shard := range allocator.ShardID(powerLossShards) {
-		l.c.leader(shard)
-		if res := l.c.put(l.c.nodes["n1"], shard, skuOn(shard, powerLossShards, "after")); !res.Created {
+		l.c.waitForLeader(shard)
+		if res := l.c.createSKU(l.c.nodes["n1"], shard, skuAnchoredOn(shard, powerLossShards, "after")); !res.Created {
 			l.t.Errorf("shard %d: %v", shard, res.Code)
 		}
 	}
-	l.agree()
+	l.waitForConvergence()
 	for id, want := range k.status {
 		for name, n := range l.c.nodes {
 			n.replica(id.Shard).fsm.Read(func(s *ledger.State) {
@@ -416,13 +418,13 @@ func (l *losing) goOn(marks []byte) {
 	}
 	for shard, created := range k.created {
 		if created {
-			l.balance(shard, k)
+			l.checkBalance(shard, k)
 		}
 	}
 }
 
-// balance compares the units of a SKU with what clients asked for and were told.
-func (l *losing) balance(shard int, k marked) {
+// checkBalance compares the units of a SKU with what clients asked for and were told.
+func (l *powerLossCluster) checkBalance(shard int, k clientKnowledge) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	all := l.c.nodes["n1"].Dispatcher().Buckets(ctx, allocator.SKU(l.sku[shard]), true)
@@ -442,7 +444,7 @@ func (l *losing) balance(shard int, k marked) {
 			canceled++
 		}
 	}
-	if least, most := reserved-k.cancels[shard], k.asked[shard]-canceled; taken < least || taken > most {
+	if least, most := reserved-k.cancels[shard], k.requested[shard]-canceled; taken < least || taken > most {
 		l.t.Errorf("shard %d: %d units are taken; by what clients were told they are %d to %d", shard, taken, least, most)
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// moveAway takes the directory of a stopped node's replica of shard 0 away, as
+// moveReplicaAway takes the directory of a stopped node's replica of shard 0 away, as
 // the messages about damage advise.
-func (c *testCluster) moveAway(name string) {
+func (c *testCluster) moveReplicaAway(name string) {
 	c.t.Helper()
 	dir := filepath.Join(c.config(name).DataDir, clusterconfig.ShardsDir, "0000")
 	if err := os.Rename(dir, filepath.Join(c.dir, name+"-damaged")); err != nil {
@@ -20,8 +20,8 @@ func (c *testCluster) moveAway(name string) {
 	}
 }
 
-func (c *testCluster) rebuilding(name string) bool {
-	return c.nodes[name].journal.Log(0).Votes().Withheld()
+func (c *testCluster) isRebuilding(name string) bool {
+	return c.nodes[name].wal.Log(0).Votes().Withheld()
 }
 
 // A replica whose directory was moved away is filled from the others, and then
@@ -31,24 +31,24 @@ func TestReplicaIsRebuilt(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
-		c.put(c.leader(0), 0, "a")
+		c.createSKU(c.waitForLeader(0), 0, "a")
 		c.stop("n2")
-		c.moveAway("n2")
+		c.moveReplicaAway("n2")
 		c.start("n2")
-		if !c.rebuilding("n2") {
+		if !c.isRebuilding("n2") {
 			t.Error("an empty replica is not marked")
 		}
-		c.put(c.leader(0), 0, "b")
-		eventually(t, "n2 has everything", func() bool { return knows(c.nodes["n2"], 0, "a") && knows(c.nodes["n2"], 0, "b") })
-		eventually(t, "n2 votes again", func() bool { return !c.rebuilding("n2") })
+		c.createSKU(c.waitForLeader(0), 0, "b")
+		eventually(t, "n2 has everything", func() bool { return hasSKU(c.nodes["n2"], 0, "a") && hasSKU(c.nodes["n2"], 0, "b") })
+		eventually(t, "n2 votes again", func() bool { return !c.isRebuilding("n2") })
 
 		// Now it counts: with another node gone it is needed for a majority.
 		other := "n1"
-		if c.leader(0).ID() == "n1" {
+		if c.waitForLeader(0).ID() == "n1" {
 			other = "n3"
 		}
 		c.stop(other)
-		c.put(c.leader(0), 0, "c")
+		c.createSKU(c.waitForLeader(0), 0, "c")
 	})
 }
 
@@ -61,17 +61,17 @@ func TestReplicaIsRebuiltOnAnIdleShard(t *testing.T) {
 		})
 		c.startAll()
 		defer c.stopAll()
-		if c.leader(0).ID() == "n2" {
-			check(t, c.leader(0).replica(0).group.Raft.LeadershipTransfer().Error())
-			eventually(t, "another one leads", func() bool { return c.leader(0).ID() != "n2" })
+		if c.waitForLeader(0).ID() == "n2" {
+			must(t, c.waitForLeader(0).replica(0).group.Raft.LeadershipTransfer().Error())
+			eventually(t, "another one leads", func() bool { return c.waitForLeader(0).ID() != "n2" })
 		}
-		leader := c.leader(0)
-		c.put(leader, 0, "a")
+		leader := c.waitForLeader(0)
+		c.createSKU(leader, 0, "a")
 		c.stop("n2")
-		c.moveAway("n2")
-		check(t, leader.replica(0).group.Raft.Snapshot().Error())
+		c.moveReplicaAway("n2")
+		must(t, leader.replica(0).group.Raft.Snapshot().Error())
 		c.start("n2")
-		eventually(t, "n2 votes again", func() bool { return !c.rebuilding("n2") })
+		eventually(t, "n2 votes again", func() bool { return !c.isRebuilding("n2") })
 	})
 }
 
@@ -83,14 +83,14 @@ func TestEmptyReplicaDoesNotVote(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
-		c.put(c.leader(0), 0, "a")
-		eventually(t, "all have a", func() bool { return knows(c.nodes["n3"], 0, "a") && knows(c.nodes["n2"], 0, "a") })
+		c.createSKU(c.waitForLeader(0), 0, "a")
+		eventually(t, "all have a", func() bool { return hasSKU(c.nodes["n3"], 0, "a") && hasSKU(c.nodes["n2"], 0, "a") })
 		c.stop("n3")
-		c.put(c.leader(0), 0, "b")
-		eventually(t, "n1 and n2 have b", func() bool { return knows(c.nodes["n1"], 0, "b") && knows(c.nodes["n2"], 0, "b") })
+		c.createSKU(c.waitForLeader(0), 0, "b")
+		eventually(t, "n1 and n2 have b", func() bool { return hasSKU(c.nodes["n1"], 0, "b") && hasSKU(c.nodes["n2"], 0, "b") })
 		c.stop("n2")
 		c.stop("n1")
-		c.moveAway("n2")
+		c.moveReplicaAway("n2")
 
 		c.start("n2", "n3")
 		never := time.Now().Add(time.Minute)
@@ -107,13 +107,13 @@ func TestEmptyReplicaDoesNotVote(t *testing.T) {
 		// A restart must not make it forget that it is empty.
 		c.stop("n2")
 		c.start("n2")
-		if !c.rebuilding("n2") {
+		if !c.isRebuilding("n2") {
 			t.Error("the mark is gone")
 		}
 		c.start("n1")
-		if leader := c.leader(0); !knows(leader, 0, "b") {
+		if leader := c.waitForLeader(0); !hasSKU(leader, 0, "b") {
 			t.Errorf("%s leads without b", leader.ID())
 		}
-		eventually(t, "n2 votes again", func() bool { return !c.rebuilding("n2") })
+		eventually(t, "n2 votes again", func() bool { return !c.isRebuilding("n2") })
 	})
 }

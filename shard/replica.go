@@ -25,65 +25,65 @@ import (
 // after start.
 type replica struct {
 	shard allocator.ShardID
-	env   *environment
+	env   *replicaEnv
 	log   *slog.Logger
 
 	group      *raftgroup.Group
 	fsm        *raftfsm.FSM
 	events     *events.Log
-	time       *logTime
+	logTime    *logTimeSync
 	proposer   *raftfsm.Proposer
 	leadership *leadership
 	stock      *leader.Stock
-	// wake tells that a batch was applied or a snapshot restored. Take the
+	// appliedSignal tells that a batch was applied or a snapshot restored. Take the
 	// channel of wake.next before looking at the state.
-	wake broadcast
+	appliedSignal broadcast
 
-	tasks     *tasks
-	finishing atomic.Bool
-	ended     chan struct{} // closed when Raft and all goroutines have ended
+	tasks           *taskGroup
+	shutdownStarted atomic.Bool
+	stopped         chan struct{} // closed when Raft and all goroutines have ended
 }
 
-// environment is what the replicas of a node share.
-type environment struct {
-	cfg      Config
-	cluster  func() *clusterconfig.Cluster // the newest
-	group    raftgroup.Config              // what is the same for all shards, as in stock
-	stock    leader.Config
-	room     *room
-	links    *links
-	statuses func(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status // see logTime
-	led      func(shard allocator.ShardID, term uint64)                           // a replica here is ready to lead
-	recorded func()                                                               // the cluster's record, which shard 0 keeps, may have changed
+// replicaEnv is what the replicas of a node share.
+type replicaEnv struct {
+	cfg             Config
+	cluster         func() *clusterconfig.Cluster // the newest
+	group           raftgroup.Config              // what is the same for all shards, as in stock
+	stock           leader.Config
+	memory          *memoryPressure
+	reachability    *reachability
+	fetchStatuses   func(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status // see logTimeSync
+	onLeaderReady   func(shard allocator.ShardID, term uint64)                           // a replica here is ready to lead
+	onConfigApplied func()                                                               // the cluster's record, which shard 0 keeps, may have changed
 }
 
-// eventsMemory is what a node keeps of events, for all its replicas together: those of half a minute at
+// eventBufferBytes is what a node keeps of events, for all its replicas together: those of half a minute at
 // ten thousand changes a second.
-const eventsMemory = 32 << 20
+const eventBufferBytes = 32 << 20
 
-// eventsPart is that of one shard. One that sells nothing needs none before the cluster is split.
-func eventsPart(c *clusterconfig.Cluster, shard allocator.ShardID) int {
+// shardEventBufferBytes is that of one shard. One that sells nothing needs none before the cluster is split.
+func shardEventBufferBytes(c *clusterconfig.Cluster, shard allocator.ShardID) int {
 	if int(shard) < c.Used() {
-		return eventsMemory / c.Used()
+		return eventBufferBytes / c.Used()
 	}
-	return eventsMemory / c.Shards
+	return eventBufferBytes / c.Shards
 }
 
 // openReplica opens what this node has of a shard. Nothing is changed when that is damaged.
-func openReplica(env *environment, shard allocator.ShardID, metrics *raftfsm.Metrics) (*replica, error) {
+func openReplica(env *replicaEnv, shard allocator.ShardID, metrics *raftfsm.Metrics) (*replica, error) {
 	r := &replica{
-		shard: shard, env: env, log: env.cfg.Logger.With("shard", int(shard)), events: events.NewLog(eventsPart(env.cluster(), shard)),
-		leadership: newLeadership(), tasks: newTasks(), ended: make(chan struct{}),
+		shard: shard, env: env, log: env.cfg.Logger.With("shard", int(shard)), events: events.NewLog(shardEventBufferBytes(env.cluster(), shard)),
+		leadership: newLeadership(), tasks: newTaskGroup(), stopped: make(chan struct{}),
 	}
 	cfg := env.group
 	cfg.Shard, cfg.Dir, cfg.Log = shard, clusterconfig.ReplicaDir(env.cfg.DataDir, int(shard)), r.log
 	var err error
 	if r.group, err = raftgroup.Open(cfg); err == nil {
-		r.time = &logTime{
+		r.logTime = &logTimeSync{
 			shard: shard, self: env.cfg.NodeID, leader: r.group.Leader,
-			clock: raftfsm.NewLogClock(env.cfg.Clock), wall: env.cfg.Clock, statuses: env.statuses,
+			clock: raftfsm.NewLogClock(env.cfg.Clock), wall: env.cfg.Clock, fetchStatuses: env.fetchStatuses,
 		}
-		err = r.makeFSM(metrics)
+		err = r.createFSM(metrics)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("shard %d: %w", shard, err)
@@ -91,8 +91,8 @@ func openReplica(env *environment, shard allocator.ShardID, metrics *raftfsm.Met
 	return r, nil
 }
 
-// makeFSM makes the state machine, empty.
-func (r *replica) makeFSM(metrics *raftfsm.Metrics) (err error) {
+// createFSM makes the state machine, empty.
+func (r *replica) createFSM(metrics *raftfsm.Metrics) (err error) {
 	cluster := r.env.cluster()
 	r.fsm, err = raftfsm.NewFSM(raftfsm.FSMConfig{
 		ClusterID:  cluster.ID,
@@ -101,19 +101,19 @@ func (r *replica) makeFSM(metrics *raftfsm.Metrics) (err error) {
 		ReturnsFor: func() allocator.Millis { return allocator.Millis(r.env.cluster().ReturnsMS) },
 		SalesTurn:  func() allocator.SalesTurn { return r.env.cluster().Sales.Turn },
 		Newest:     r.env.cfg.Newest,
-		Clock:      r.time.clock,
+		Clock:      r.logTime.clock,
 		Metrics:    metrics,
 		Events:     r.events,
-		OnApplied:  r.applied,
-		OnRecord:   func(raftfsm.Record) { r.env.recorded() },
-		Selling:    selling,
-		Fatal:      func(err error) { r.env.group.Fatal(&brokenError{r.shard, err}) },
+		OnApplied:  r.onApplied,
+		OnRecord:   func(raftfsm.Record) { r.env.onConfigApplied() },
+		Selling:    activeShardsInRecord,
+		Fatal:      func(err error) { r.env.group.Fatal(&stateMachineError{r.shard, err}) },
 	})
 	return err
 }
 
-// selling is how many shards decide reservations by a record of shard 0.
-func selling(r raftfsm.Record) int {
+// activeShardsInRecord is how many shards decide reservations by a record of shard 0.
+func activeShardsInRecord(r raftfsm.Record) int {
 	c, err := clusterconfig.Parse([]byte(r.Content), "the cluster configuration in shard 0")
 	if err != nil {
 		return 0 // who adopts it will say why that can't be
@@ -121,19 +121,19 @@ func selling(r raftfsm.Record) int {
 	return c.Selling()
 }
 
-// applied is called by the state machine when it has gone on.
-func (r *replica) applied(uint64) {
-	r.wake.all()
+// onApplied is called by the state machine when it has gone on.
+func (r *replica) onApplied(uint64) {
+	r.appliedSignal.wakeAll()
 	if r.fsm.Restoring() {
-		r.leadership.restart() // it must not work for a stock that is being replaced
+		r.leadership.restartTerm() // it must not work for a stock that is being replaced
 	}
 }
 
 // start joins the group.
 func (r *replica) start() (err error) {
-	notices := make(chan bool, 1)
-	r.tasks.run(func(ctx context.Context) { r.leadership.watch(ctx, notices) })
-	if err = r.group.Start(r.fsm, notices); err == nil {
+	notifications := make(chan bool, 1)
+	r.tasks.run(func(ctx context.Context) { r.leadership.watchNotifications(ctx, notifications) })
+	if err = r.group.Start(r.fsm, notifications); err == nil {
 		r.proposer, err = raftfsm.NewProposer(raftfsm.ProposerConfig{
 			Raft: r.group.Raft, FSM: r.fsm, Limits: raftfsm.DefaultLimits(), ReturnsFor: allocator.Millis(r.env.cfg.ReturnsFor.Milliseconds()),
 		})
@@ -144,9 +144,9 @@ func (r *replica) start() (err error) {
 	cfg := r.env.stock
 	cfg.Shard, cfg.Replica, cfg.Log = r.shard, r, r.log
 	r.stock = leader.New(cfg)
-	r.tasks.run(func(ctx context.Context) { r.leadership.each(ctx, r.lead) })
+	r.tasks.run(func(ctx context.Context) { r.leadership.forEachTerm(ctx, r.leadTerm) })
 	r.tasks.run(r.group.Run)
-	r.tasks.run(r.time.learn)
+	r.tasks.run(r.logTime.learnFromLeader)
 	return nil
 }
 
@@ -154,23 +154,23 @@ func (r *replica) start() (err error) {
 // committed before; false: it does not, as far as it knows.
 func (r *replica) ServingTerm() (term uint64, ok bool) {
 	term = r.group.Raft.CurrentTerm()
-	return term, r.leadership.ready.Load() == term && r.group.Leading() && !r.fsm.Restoring()
+	return term, r.leadership.readyTerm.Load() == term && r.group.Leading() && !r.fsm.Restoring()
 }
 
-// ready reports whether this replica leads and has applied everything before its term.
-func (r *replica) ready() bool {
+// isReadyLeader reports whether this replica leads and has applied everything before its term.
+func (r *replica) isReadyLeader() bool {
 	_, ok := r.ServingTerm()
 	return ok
 }
 
-// serves is why this replica may not answer for its shard, and who else to ask; ReasonNone: it may. A strong answer
+// checkServing is why this replica may not answer for its shard, and who else to ask; ReasonNone: it may. A strong answer
 // must include everything that was answered before, and waits for a barrier.
-func (r *replica) serves(ctx context.Context, strong bool) (reason shardrpc.Reason, leader shardrpc.NodeID) {
-	reason, leader = r.leads()
+func (r *replica) checkServing(ctx context.Context, strong bool) (reason shardrpc.Reason, leader shardrpc.NodeID) {
+	reason, leader = r.checkLeader()
 	if reason != shardrpc.ReasonNone || !strong || r.group.Barrier(ctx) == nil {
 		return reason, leader
 	}
-	if reason, leader = r.leads(); reason == shardrpc.ReasonNone {
+	if reason, leader = r.checkLeader(); reason == shardrpc.ReasonNone {
 		reason = shardrpc.ReasonLeadershipLost
 		if ctx.Err() != nil {
 			reason = shardrpc.ReasonDeadline
@@ -179,13 +179,13 @@ func (r *replica) serves(ctx context.Context, strong bool) (reason shardrpc.Reas
 	return reason, leader
 }
 
-// leads is why this replica does not lead and serve, and who does; ReasonNone: it does.
-func (r *replica) leads() (shardrpc.Reason, shardrpc.NodeID) {
+// checkLeader is why this replica does not lead and serve, and who does; ReasonNone: it does.
+func (r *replica) checkLeader() (shardrpc.Reason, shardrpc.NodeID) {
 	switch leader, _ := r.group.Leader(); {
-	case r.ready():
+	case r.isReadyLeader():
 		return shardrpc.ReasonNone, ""
 	case r.group.Leading():
-		return r.notReady(), ""
+		return r.notReadyReason(), ""
 	case leader == r.env.cfg.NodeID: // it was, until just now
 		return shardrpc.ReasonNotLeader, ""
 	default:
@@ -219,12 +219,12 @@ func (r *replica) status() shardrpc.ShardStatus {
 		Shard:        r.shard,
 		Leader:       leader,
 		LeaderSince:  since,
-		Ready:        r.ready(),
+		Ready:        r.isReadyLeader(),
 		Term:         r.group.Raft.CurrentTerm(),
 		CommitIndex:  r.group.Committed(),
 		AppliedIndex: r.group.Raft.AppliedIndex(),
 		Voters:       r.Voters(),
-		LogTime:      r.time.now(),
+		LogTime:      r.logTime.now(),
 		Rebuilding:   r.group.Rebuilding(),
 		Restoring:    r.fsm.Restoring(),
 		Commands:     progress.Commands,
@@ -248,15 +248,15 @@ func (r *replica) close(ctx context.Context) error {
 		r.proposer.Close()
 	}
 	r.group.Stop(ctx)
-	if r.finishing.CompareAndSwap(false, true) { // a caller whose ctx ended may close again
+	if r.shutdownStarted.CompareAndSwap(false, true) { // a caller whose ctx ended may close again
 		go func() {
 			r.group.Shutdown()
 			r.tasks.running.Wait()
-			close(r.ended)
+			close(r.stopped)
 		}()
 	}
 	select {
-	case <-r.ended:
+	case <-r.stopped:
 		return nil
 	case <-ctx.Done():
 		err := fmt.Errorf("shard %d did not shut down: %w", r.shard, context.Cause(ctx))

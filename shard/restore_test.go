@@ -20,28 +20,28 @@ import (
 // A cluster that is half restored sells nothing, whoever leads, until the restore is repeated. That goes
 // on where it was. Then the cluster uses as many shards as the old one, and its nodes can still apply what their
 // logs have from before.
-func TestHalfRestored(t *testing.T) {
+func TestInterruptedRestore(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		const shards = 2
 		old := newTestCluster(t, 1, shards, nil)
 		old.startAll()
 		var skus []string
 		for s := range allocator.ShardID(shards) {
-			skus = append(skus, skuOn(s, shards, "sku"))
-			old.put(old.leader(s), s, skus[s])
+			skus = append(skus, skuAnchoredOn(s, shards, "sku"))
+			old.createSKU(old.waitForLeader(s), s, skus[s])
 		}
 		var saved bytes.Buffer
-		check(t, old.leader(0).Backup(context.Background(), &saved))
+		must(t, old.waitForLeader(0).Backup(context.Background(), &saved))
 		old.stopAll()
 
 		c := newTestCluster(t, 3, shards, func(cfg *Config) { cfg.InUse = 1 })
 		c.startAll()
 		defer c.stopAll()
 		for _, times := range []int{5000, 1} { // enough for replicas to compare what they answered, with the next entry
-			c.askForNothing(times, allocator.SKU(skuOn(1, shards, "typo")))
+			c.pullUnknownSKU(times, allocator.SKU(skuAnchoredOn(1, shards, "typo")))
 		}
 		reader, err := raftfsm.NewBackupReader(bytes.NewReader(saved.Bytes()))
-		check(t, err)
+		must(t, err)
 		restore := func(s allocator.ShardID) raftfsm.Restore {
 			var r *replica
 			eventually(t, "there is a leader", func() bool {
@@ -65,13 +65,13 @@ func TestHalfRestored(t *testing.T) {
 				}
 			}
 		}
-		_, err = c.leader(0).change(t.Context(), clusterconfig.Rekey([16]byte(reader.Header.HashSecret), reader.Header.Used(), false))
-		check(t, err)
-		c.leader(1)
+		_, err = c.waitForLeader(0).changeAsLeader(t.Context(), clusterconfig.Rekey([16]byte(reader.Header.HashSecret), reader.Header.Used(), false))
+		must(t, err)
+		c.waitForLeader(1)
 		for s := range allocator.ShardID(shards) {
-			check(t, restore(s).Close())
+			must(t, restore(s).Close())
 			refused("closed", s)
-			check(t, restore(s).Load(reader.Shard()))
+			must(t, restore(s).Load(reader.Shard()))
 			refused("loaded", s)
 		}
 		c.stop("n1")
@@ -83,28 +83,28 @@ func TestHalfRestored(t *testing.T) {
 			t.Errorf("with a node that is down: %v", err)
 		}
 		c.start("n1")
-		check(t, restore(0).Open()) // and then that one failed as well
-		c.leader(0)
+		must(t, restore(0).Open()) // and then that one failed as well
+		c.waitForLeader(0)
 		_, err = c.nodes["n1"].Restore(context.Background(), bytes.NewReader(saved.Bytes()))
-		check(t, err)
+		must(t, err)
 		for s, sku := range skus {
-			if n := c.leader(allocator.ShardID(s)); !knows(n, allocator.ShardID(s), sku) {
+			if n := c.waitForLeader(allocator.ShardID(s)); !hasSKU(n, allocator.ShardID(s), sku) {
 				t.Errorf("shard %d does not know %s", s, sku)
 			}
 		}
 		c.stopAll()
 		c.startAll()
-		if n := c.leader(1); n.Cluster().Used() != shards || !knows(n, 1, skus[1]) {
+		if n := c.waitForLeader(1); n.Cluster().Used() != shards || !hasSKU(n, 1, skus[1]) {
 			t.Errorf("after a restart %d shards are used", n.Cluster().Used())
 		}
 	})
 }
 
-// askForNothing asks shard 0 for units of a SKU that does not exist, as other shards do.
-func (c *testCluster) askForNothing(times int, sku allocator.SKU) {
+// pullUnknownSKU asks shard 0 for units of a SKU that does not exist, as other shards do.
+func (c *testCluster) pullUnknownSKU(times int, sku allocator.SKU) {
 	c.t.Helper()
 	var answered sync.WaitGroup
-	via := c.leader(0).Dispatcher()
+	via := c.waitForLeader(0).Dispatcher()
 	cmd := allocator.TransferOut{SKU: sku, To: 1, Quantity: 1}
 	for range times {
 		answered.Add(1)

@@ -16,11 +16,11 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// snapshotsOf lists the snapshots of a node's replica of shard 0, oldest first.
-func snapshotsOf(t *testing.T, cfg Config) []string {
+// listSnapshots lists the snapshots of a node's replica of shard 0, oldest first.
+func listSnapshots(t *testing.T, cfg Config) []string {
 	t.Helper()
 	all, err := filepath.Glob(filepath.Join(cfg.DataDir, clusterconfig.ShardsDir, "0000", "snapshots", "*-*-*"))
-	check(t, err)
+	must(t, err)
 	slices.SortFunc(all, func(a, b string) int { return cmp.Compare(snapshotIndex(a), snapshotIndex(b)) })
 	return all
 }
@@ -31,23 +31,23 @@ func snapshotIndex(path string) int {
 	return i
 }
 
-// withSnapshots runs one node that has taken two snapshots, with commands
+// newClusterWithSnapshots runs one node that has taken two snapshots, with commands
 // before, between and after, and stops it.
-func withSnapshots(t *testing.T) *testCluster {
+func newClusterWithSnapshots(t *testing.T) *testCluster {
 	t.Helper()
 	c := newTestCluster(t, 1, 1, nil)
 	c.startAll()
-	n := c.leader(0)
+	n := c.waitForLeader(0)
 	for i := range 3 {
 		for j := range 5 {
-			c.put(n, 0, "sku-"+strconv.Itoa(5*i+j))
+			c.createSKU(n, 0, "sku-"+strconv.Itoa(5*i+j))
 		}
 		if i < 2 {
-			check(t, n.replica(0).group.Raft.Snapshot().Error())
+			must(t, n.replica(0).group.Raft.Snapshot().Error())
 		}
 	}
 	c.stopAll()
-	if got := snapshotsOf(t, c.config("n1")); len(got) != 2 {
+	if got := listSnapshots(t, c.config("n1")); len(got) != 2 {
 		t.Fatalf("%d snapshots", len(got))
 	}
 	return c
@@ -55,12 +55,12 @@ func withSnapshots(t *testing.T) *testCluster {
 
 func TestSnapshotsAreUsed(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		c := withSnapshots(t)
+		c := newClusterWithSnapshots(t)
 		c.startAll()
 		defer c.stopAll()
-		n := c.leader(0)
+		n := c.waitForLeader(0)
 		for i := range 15 {
-			if !knows(n, 0, "sku-"+strconv.Itoa(i)) {
+			if !hasSKU(n, 0, "sku-"+strconv.Itoa(i)) {
 				t.Errorf("sku-%d is gone", i)
 			}
 		}
@@ -70,35 +70,35 @@ func TestSnapshotsAreUsed(t *testing.T) {
 // A damaged snapshot keeps the node from starting.
 func TestDamagedSnapshot(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		c := withSnapshots(t)
-		newest := snapshotsOf(t, c.config("n1"))[1]
-		flip(t, filepath.Join(newest, "state.bin"), 0.5)
+		c := newClusterWithSnapshots(t)
+		newest := listSnapshots(t, c.config("n1"))[1]
+		corruptByte(t, filepath.Join(newest, "state.bin"), 0.5)
 		replica := filepath.Join(c.config("n1").DataDir, clusterconfig.ShardsDir, "0000")
-		says(t, refusesDamage(t, c.config("n1")), newest, "cannot read the snapshot", "move the directory "+replica+" away")
+		assertContains(t, mustRejectCorruptNode(t, c.config("n1")), newest, "cannot read the snapshot", "move the directory "+replica+" away")
 	})
 }
 
-// flip damages the byte at a place between 0 and 1.
-func flip(t *testing.T, path string, place float64) {
+// corruptByte damages the byte at a place between 0 and 1.
+func corruptByte(t *testing.T, path string, fraction float64) {
 	t.Helper()
 	b := readAll(t, path)
-	b[int(place*float64(len(b)))] ^= 0xff
-	check(t, os.WriteFile(path, b, atomicfile.FileMode))
+	b[int(fraction*float64(len(b)))] ^= 0xff
+	must(t, os.WriteFile(path, b, atomicfile.FileMode))
 }
 
 // A snapshot of another cluster is whole by Raft's checksum; the state machine
 // refuses it, and Raft must not fall back.
-func TestForeignSnapshotIsRefused(t *testing.T) {
+func TestForeignSnapshotIsRejected(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		c, other := withSnapshots(t), withSnapshots(t)
-		all, foreign := snapshotsOf(t, c.config("n1")), snapshotsOf(t, other.config("n1"))
+		c, other := newClusterWithSnapshots(t), newClusterWithSnapshots(t)
+		all, foreign := listSnapshots(t, c.config("n1")), listSnapshots(t, other.config("n1"))
 		from := foreign[len(foreign)-1]
 		for _, own := range all {
-			check(t, os.RemoveAll(own))
+			must(t, os.RemoveAll(own))
 		}
 		copyDir(t, from, filepath.Join(filepath.Dir(all[0]), filepath.Base(from)))
-		err := openErrors(t, time.Minute, c.config("n1"))[0]
-		says(t, err, "is corrupt", "does not match this shard")
+		err := mustFailToOpen(t, time.Minute, c.config("n1"))[0]
+		assertContains(t, err, "is corrupt", "does not match this shard")
 	})
 }
 
@@ -110,31 +110,31 @@ func TestFollowerCatchesUpBySnapshot(t *testing.T) {
 		})
 		c.startAll()
 		defer c.stopAll()
-		leader := c.leader(0)
+		leader := c.waitForLeader(0)
 		late := shardrpc.NodeID("n1")
 		if leader.ID() == late {
 			late = "n2"
 		}
 		c.net.Isolate(string(late), true)
 		for i := range 40 {
-			c.putLarge(leader, 0, "sku-"+strconv.Itoa(i))
+			c.createLargeSKU(leader, 0, "sku-"+strconv.Itoa(i))
 		}
-		check(t, leader.replica(0).group.Raft.Snapshot().Error())
-		c.put(leader, 0, "last")
+		must(t, leader.replica(0).group.Raft.Snapshot().Error())
+		c.createSKU(leader, 0, "last")
 		c.net.Isolate(string(late), false)
 		node := c.nodes[string(late)]
-		eventually(t, "the follower catches up", func() bool { return knows(node, 0, "last") && knows(node, 0, "sku-0") })
-		if len(snapshotsOf(t, node.cfg)) == 0 {
+		eventually(t, "the follower catches up", func() bool { return hasSKU(node, 0, "last") && hasSKU(node, 0, "sku-0") })
+		if len(listSnapshots(t, node.cfg)) == 0 {
 			t.Error("it needed no snapshot")
 		}
-		all := snapshotsOf(t, node.cfg)
+		all := listSnapshots(t, node.cfg)
 		newest := uint64(snapshotIndex(all[len(all)-1]))
-		if first, err := node.journal.Log(0).FirstIndex(); err != nil || first <= newest {
+		if first, err := node.wal.Log(0).FirstIndex(); err != nil || first <= newest {
 			t.Errorf("entries from %d on are left below a snapshot of %d: %v", first, newest, err)
 		}
 		c.stop(string(late))
 		c.start(string(late))
 		node = c.nodes[string(late)]
-		eventually(t, "it still has everything", func() bool { return knows(node, 0, "last") && knows(node, 0, "sku-0") })
+		eventually(t, "it still has everything", func() bool { return hasSKU(node, 0, "last") && hasSKU(node, 0, "sku-0") })
 	})
 }

@@ -17,9 +17,9 @@ import (
 	"stockade/shard/transport/peerport"
 )
 
-// openErrors opens nodes with their own configurations side by side, expects all
+// mustFailToOpen opens nodes with their own configurations side by side, expects all
 // to fail before timeout, and returns the errors.
-func openErrors(t *testing.T, timeout time.Duration, cfgs ...Config) []string {
+func mustFailToOpen(t *testing.T, timeout time.Duration, cfgs ...Config) []string {
 	t.Helper()
 	errs := make([]string, len(cfgs))
 	var wg sync.WaitGroup
@@ -40,12 +40,12 @@ func openErrors(t *testing.T, timeout time.Duration, cfgs ...Config) []string {
 	return errs
 }
 
-// refusesDamage opens a damaged node, which must change no file but note why it ended, and returns the error.
-func refusesDamage(t *testing.T, cfg Config) string {
+// mustRejectCorruptNode opens a damaged node, which must change no file but note why it ended, and returns the error.
+func mustRejectCorruptNode(t *testing.T, cfg Config) string {
 	t.Helper()
 	files := func() string {
 		var b strings.Builder
-		check(t, filepath.WalkDir(cfg.DataDir, func(path string, e fs.DirEntry, err error) error {
+		must(t, filepath.WalkDir(cfg.DataDir, func(path string, e fs.DirEntry, err error) error {
 			if err == nil && !e.IsDir() && e.Name() != "lock" && e.Name() != clusterconfig.FaultFile {
 				fmt.Fprintf(&b, "%s %x\n", path, sha256.Sum256(readAll(t, path)))
 			}
@@ -54,70 +54,70 @@ func refusesDamage(t *testing.T, cfg Config) string {
 		return b.String()
 	}
 	before := files()
-	err := openErrors(t, time.Minute, cfg)[0]
-	says(t, err, "is corrupt", "The data was not modified", "To repair the")
+	err := mustFailToOpen(t, time.Minute, cfg)[0]
+	assertContains(t, err, "is corrupt", "The data was not modified", "To repair the")
 	if after := files(); after != before {
 		t.Errorf("%s\nbefore:\n%s\nafter:\n%s", err, before, after)
 	}
 	return err
 }
 
-func says(t *testing.T, err string, want ...string) {
+func assertContains(t *testing.T, text string, want ...string) {
 	t.Helper()
 	for _, w := range want {
-		if !strings.Contains(err, w) {
-			t.Errorf("%q does not say %q", err, w)
+		if !strings.Contains(text, w) {
+			t.Errorf("%q does not say %q", text, w)
 		}
 	}
 }
 
 // A cluster that can't form says so on all its nodes, and can be started again.
-func TestNodesThatDontAgree(t *testing.T) {
+func TestConflictingSettingsPreventBootstrap(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 2, 4, nil)
 		other := c.config("n2")
 		other.Retention = time.Hour
-		for _, err := range openErrors(t, time.Minute, c.config("n1"), other) {
-			says(t, err, "conflicting cluster settings", "retention")
+		for _, err := range mustFailToOpen(t, time.Minute, c.config("n1"), other) {
+			assertContains(t, err, "conflicting cluster settings", "retention")
 		}
 		c.startAll()
 		defer c.stopAll()
-		c.leader(0)
+		c.waitForLeader(0)
 	})
 }
 
 // Later starts may leave the list of initial nodes away, or give new addresses in it.
-func TestAddressesOfALaterStart(t *testing.T) {
+func TestRestartWithChangedAddresses(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
-		c.put(c.leader(0), 0, "a")
+		c.createSKU(c.waitForLeader(0), 0, "a")
 		c.stopAll()
 
 		full := c.base.Initial
 		c.base.Initial = nil
 		c.start("n1", "n2", "n3")
-		c.put(c.leader(0), 0, "b")
+		c.createSKU(c.waitForLeader(0), 0, "b")
 		c.stopAll()
 
 		for _, p := range full {
 			c.base.Initial = append(c.base.Initial, clusterconfig.Peer{ID: p.ID, Addr: "new-" + p.Addr})
 		}
-		c.moved = "new-"
+		c.addrPrefix = "new-"
 		c.startAll()
 		defer c.stopAll()
-		c.put(c.leader(0), 0, "c")
+		c.createSKU(c.waitForLeader(0), 0, "c")
 	})
 }
 
-// translated is a network in which dialling an address arrives at another one.
-type translated struct {
+// natNetwork is a network in which dialling an address arrives at another one.
+type natNetwork struct {
 	peerport.Network
 	from, to string
 }
 
 // Dial implements Network.
-func (n translated) Dial(ctx context.Context, node, addr string) (net.Conn, error) {
+func (n natNetwork) Dial(ctx context.Context, node, addr string) (net.Conn, error) {
 	if addr == n.from {
 		addr = n.to
 	}
@@ -125,7 +125,7 @@ func (n translated) Dial(ctx context.Context, node, addr string) (net.Conn, erro
 }
 
 // A node behind a translation of addresses tells others the one that they know.
-func TestTranslatedNode(t *testing.T) {
+func TestNodeBehindNAT(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
@@ -133,9 +133,9 @@ func TestTranslatedNode(t *testing.T) {
 		c.stop("n1")
 		cfg := c.config("n1")
 		cfg.Initial, cfg.Listen = nil, "behind"
-		cfg.Network = translated{cfg.Network, "n1", "behind"}
+		cfg.Network = natNetwork{cfg.Network, "n1", "behind"}
 		n, err := Open(t.Context(), cfg)
-		check(t, err)
+		must(t, err)
 		c.nodes["n1"] = n
 		if peer := n.status().Peer; peer != "n1" {
 			t.Errorf("the node says that its peer address is %s, want n1", peer)
@@ -158,10 +158,10 @@ func TestDirectoryOfAnotherCluster(t *testing.T) {
 		wrong := c.config("n2")
 		wrong.DataDir = other.config("n2").DataDir
 		n, err := Open(context.Background(), wrong)
-		check(t, err)
-		says(t, (<-n.Fatal()).Error(), "rejected data directory "+wrong.DataDir)
-		check(t, n.Close(context.Background()))
-		c.put(c.leader(0), 0, "a")
+		must(t, err)
+		assertContains(t, (<-n.Fatal()).Error(), "rejected data directory "+wrong.DataDir)
+		must(t, n.Close(context.Background()))
+		c.createSKU(c.waitForLeader(0), 0, "a")
 		for _, n := range c.nodes {
 			if len(n.Fatal()) > 0 {
 				t.Error(<-n.Fatal())

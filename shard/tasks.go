@@ -5,20 +5,20 @@ import (
 	"sync"
 )
 
-// tasks are goroutines that end together.
-type tasks struct {
+// taskGroup are goroutines that end together.
+type taskGroup struct {
 	ctx     context.Context // ends when they must
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
 
-func newTasks() *tasks {
-	t := new(tasks)
+func newTaskGroup() *taskGroup {
+	t := new(taskGroup)
 	t.ctx, t.stop = context.WithCancel(context.Background())
 	return t
 }
 
 // run runs f, which must return soon after its context has ended.
-func (t *tasks) run(f func(ctx context.Context)) {
+func (t *taskGroup) run(f func(ctx context.Context)) {
 	t.running.Go(func() { f(t.ctx) })
 }

@@ -22,14 +22,14 @@ import (
 	"stockade/shard/transport/peerport"
 )
 
-// secured is a network on which connections are TLS.
-type secured struct {
+// tlsNetwork is a network on which connections are TLS.
+type tlsNetwork struct {
 	peerport.Network
 	certs *certs.Certs
 }
 
 // Listen implements Network.
-func (s secured) Listen(addr string) (net.Listener, error) {
+func (s tlsNetwork) Listen(addr string) (net.Listener, error) {
 	l, err := s.Network.Listen(addr)
 	if err != nil {
 		return nil, err
@@ -38,7 +38,7 @@ func (s secured) Listen(addr string) (net.Listener, error) {
 }
 
 // Dial implements Network.
-func (s secured) Dial(ctx context.Context, node, addr string) (net.Conn, error) {
+func (s tlsNetwork) Dial(ctx context.Context, node, addr string) (net.Conn, error) {
 	c, err := s.Network.Dial(ctx, node, addr)
 	if err != nil {
 		return nil, err
@@ -46,27 +46,27 @@ func (s secured) Dial(ctx context.Context, node, addr string) (net.Conn, error) 
 	return s.certs.Secure(ctx, c, node)
 }
 
-// peerQuestions are the requests that the peer port takes. Only a node may say who it is.
-var peerQuestions = map[string]any{
+// peerRequests are the requests that the peer port takes. Only a node may say who it is.
+var peerRequests = map[string]any{
 	"/hello": nil, "/cluster": struct{}{}, "/change": clusterconfig.Change{Op: clusterconfig.Undrain, Node: "n1"}, "/status": struct{}{}, "/samples": 0,
 	"/buckets": shardrpc.BucketsRequest{SKU: "a", Shards: []allocator.ShardID{0}}, "/skus": shardrpc.SKUsRequest{Limit: 1}, "/exist": shardrpc.ExistRequest{},
 	"/open": shardrpc.OpenRequest{Limit: 1}, "/reservation": shardrpc.ReservationRequest{}, "/events": shardrpc.EventsRequest{},
 }
 
-// askEverything sends each request to a node without a certificate, and with those of a router and of the other node.
-func askEverything(t *testing.T, c *testCluster, of map[string]*certs.Certs, asked *Node) {
+// checkPeerPortAuthorization sends each request to a node without a certificate, and with those of a router and of the other node.
+func checkPeerPortAuthorization(t *testing.T, c *testCluster, certsByName map[string]*certs.Certs, target *Node) {
 	t.Helper()
-	self, _ := asked.Cluster().Member(c.other(asked).ID())
-	for path, question := range peerQuestions {
+	self, _ := target.Cluster().Member(c.otherNode(target).ID())
+	for path, question := range peerRequests {
 		if path == "/hello" {
 			question = self
 		}
 		for _, from := range []string{"", "r", string(self.ID)} {
 			client := peerhttp.NewClient(func(ctx context.Context) (net.Conn, error) {
 				if from != "" {
-					return secured{c.net.Host("r"), of[from]}.Dial(ctx, string(asked.ID()), string(asked.ID()))
+					return tlsNetwork{c.net.Host("r"), certsByName[from]}.Dial(ctx, string(target.ID()), string(target.ID()))
 				}
-				raw, err := c.net.Host("r").Dial(ctx, "", string(asked.ID()))
+				raw, err := c.net.Host("r").Dial(ctx, "", string(target.ID()))
 				return tls.Client(raw, &tls.Config{InsecureSkipVerify: true}), err
 			})
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -83,36 +83,36 @@ func askEverything(t *testing.T, c *testCluster, of map[string]*certs.Certs, ask
 	}
 }
 
-// TestEachNodeProvesItsName: nodes form a cluster over TLS and sell, and nobody takes part under the name
+// TestNodeIdentityRequiresMatchingCertificate: nodes form a cluster over TLS and sell, and nobody takes part under the name
 // of a node with another certificate, neither before nor after.
-func TestEachNodeProvesItsName(t *testing.T) {
+func TestNodeIdentityRequiresMatchingCertificate(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "certs")
 		ca, err := certs.OpenAuthority(dir)
-		check(t, err)
+		must(t, err)
 		of := make(map[string]*certs.Certs)
 		for _, m := range []certs.Member{{Name: "n1"}, {Name: "n2"}, {Name: "r", Router: true}} {
 			_, err := ca.Make(m, time.Hour)
-			check(t, err)
+			must(t, err)
 			of[m.Name], err = certs.Open(filepath.Join(dir, m.Name), false)
-			check(t, err)
+			must(t, err)
 		}
 		c := newTestCluster(t, 2, 1, nil)
-		c.each = func(cfg *Config) { cfg.Network = secured{cfg.Network, of[string(cfg.NodeID)]} }
+		c.configureNode = func(cfg *Config) { cfg.Network = tlsNetwork{cfg.Network, of[string(cfg.NodeID)]} }
 		wrong := c.config("n2")
-		wrong.Network = secured{c.net.Host("n2"), of["n1"]}
-		errs := openErrors(t, time.Minute, c.config("n1"), wrong)
-		says(t, errs[0], "the cluster has not formed")
-		says(t, errs[1], `node "n2", but its certificate has a different name`)
+		wrong.Network = tlsNetwork{c.net.Host("n2"), of["n1"]}
+		errs := mustFailToOpen(t, time.Minute, c.config("n1"), wrong)
+		assertContains(t, errs[0], "the cluster has not formed")
+		assertContains(t, errs[1], `node "n2", but its certificate has a different name`)
 
 		c.startAll()
 		defer c.stopAll()
-		leader := c.leader(0)
-		c.put(c.other(leader), 0, "a")
+		leader := c.waitForLeader(0)
+		c.createSKU(c.otherNode(leader), 0, "a")
 
-		askEverything(t, c, of, leader)
+		checkPeerPortAuthorization(t, c, of, leader)
 
-		network := secured{c.net.Host("r"), of["r"]}
+		network := tlsNetwork{c.net.Host("r"), of["r"]}
 		for _, as := range []string{"n2.00000000", ""} {
 			router := peernet.New(peernet.Config{
 				Cluster: leader.Cluster().ID, Self: as, Log: testLogger(t),
@@ -123,7 +123,7 @@ func TestEachNodeProvesItsName(t *testing.T) {
 			if err == nil {
 				t.Fatalf("a router gets a backup as %q", as)
 			}
-			says(t, err.Error(), "the certificate does not match the node")
+			assertContains(t, err.Error(), "the certificate does not match the node")
 			if _, err := router.Peer("n1").Conn(t.Context()); (err == nil) != (as == "") {
 				t.Errorf("a router connects as %q: %v", as, err)
 			}

@@ -13,17 +13,17 @@ import (
 
 const oldFormat, newFormat = format.Newest, format.Newest + 1
 
-// TestUpgradeByItself gives a node a version that knows a newer format. A day later the cluster uses it.
-func TestUpgradeByItself(t *testing.T) {
+// TestAutomaticUpgrade gives a node a version that knows a newer format. A day later the cluster uses it.
+func TestAutomaticUpgrade(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		c.startAll()
 		defer c.stopAll()
-		c.leader(0)
+		c.waitForLeader(0)
 		c.stop("n1")
 		c.base.Newest = newFormat
 		c.start("n1")
-		<-time.After(upgradeAfter - time.Minute)
+		<-time.After(autoUpgradeDelay - time.Minute)
 		if now := c.nodes["n1"].Cluster().Format; now != oldFormat {
 			t.Errorf("the cluster uses format %d within the day", now)
 		}
@@ -42,15 +42,15 @@ func TestUpgradeByCommand(t *testing.T) {
 		defer c.stopAll()
 		c.base.Newest = newFormat
 		for _, name := range []string{"n1", "n2", "n3"} {
-			c.leader(0)
-			if _, err := c.leader(0).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: newFormat}); err == nil {
+			c.waitForLeader(0)
+			if _, err := c.waitForLeader(0).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: newFormat}); err == nil {
 				t.Errorf("the cluster was upgraded before %s", name)
 			}
 			c.stop(name)
 			c.start(name)
 		}
 		eventually(t, "all nodes use the newer format", func() bool {
-			_, err := c.other(c.leader(0)).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: newFormat})
+			_, err := c.otherNode(c.waitForLeader(0)).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: newFormat})
 			for _, n := range c.nodes {
 				if n.Cluster().Format != newFormat {
 					return false
@@ -61,17 +61,17 @@ func TestUpgradeByCommand(t *testing.T) {
 	})
 }
 
-// TestWayBack restarts nodes, one after the other, while the day runs: it goes on. When one is back at the old
+// TestRollbackWindow restarts nodes, one after the other, while the day runs: it goes on. When one is back at the old
 // version it ends, and begins anew when that node has the new one again.
-func TestWayBack(t *testing.T) {
+func TestRollbackWindow(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		var nodes [3]*wayBack // nil: it is down
+		var nodes [3]*rollbackWindow // nil: it is down
 		began := time.Now()
 		pass := func(d time.Duration) {
-			for end := time.Now().Add(d); time.Now().Before(end); <-time.After(peersEvery) {
+			for end := time.Now().Add(d); time.Now().Before(end); <-time.After(peerPollInterval) {
 				for i, n := range nodes {
 					if n != nil {
-						n.heard(saidTo(nodes[:], i))
+						n.update(statusesSeenBy(nodes[:], i))
 					}
 				}
 			}
@@ -79,14 +79,14 @@ func TestWayBack(t *testing.T) {
 		restart := func(i int, newest format.Version) {
 			nodes[i] = nil
 			pass(time.Minute)
-			nodes[i] = &wayBack{newest: newest}
+			nodes[i] = &rollbackWindow{newestFormat: newest}
 			pass(time.Minute)
 		}
 		ends := func(want time.Time) {
 			t.Helper()
 			for i, n := range nodes {
-				if off := n.until().Sub(want).Abs(); off > time.Second {
-					t.Errorf("node %d: the way back ends after %v, want %v", i, n.until().Sub(began), want.Sub(began))
+				if off := n.deadline().Sub(want).Abs(); off > time.Second {
+					t.Errorf("node %d: the way back ends after %v, want %v", i, n.deadline().Sub(began), want.Sub(began))
 				}
 			}
 		}
@@ -97,7 +97,7 @@ func TestWayBack(t *testing.T) {
 		restart(1, newFormat)
 		ends(time.Time{})
 		restart(2, newFormat)
-		day := time.Now().Add(upgradeAfter - time.Minute)
+		day := time.Now().Add(autoUpgradeDelay - time.Minute)
 		ends(day)
 		for i := range nodes {
 			pass(time.Hour)
@@ -107,22 +107,22 @@ func TestWayBack(t *testing.T) {
 
 		restart(1, oldFormat)
 		ends(time.Time{})
-		pass(upgradeAfter)
+		pass(autoUpgradeDelay)
 		restart(1, newFormat)
-		ends(time.Now().Add(upgradeAfter - time.Minute))
+		ends(time.Now().Add(autoUpgradeDelay - time.Minute))
 	})
 }
 
-// saidTo is what a node hears from the others.
-func saidTo(nodes []*wayBack, to int) (others []shardrpc.Status, silent bool) {
+// statusesSeenBy is what a node hears from the others.
+func statusesSeenBy(nodes []*rollbackWindow, to int) (others []shardrpc.Status, silent bool) {
 	for i, n := range nodes {
 		switch {
 		case i == to:
 		case n == nil:
 			silent = true
 		default:
-			s := shardrpc.Status{Newest: n.newest}
-			if ends := n.until(); !ends.IsZero() {
+			s := shardrpc.Status{Newest: n.newestFormat}
+			if ends := n.deadline(); !ends.IsZero() {
 				s.WayBack = allocator.Millis(time.Until(ends).Milliseconds())
 			}
 			others = append(others, s)

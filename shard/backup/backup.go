@@ -23,84 +23,86 @@ import (
 // Backups makes backups of the cluster and restores them, and takes part in those that other nodes
 // make.
 type Backups struct {
-	cfg     Config
-	server  server
-	written prometheus.Gauge // when this node has last written a backup
+	cfg            Config
+	server         server
+	lastBackupTime prometheus.Gauge // when this node has last written a backup
 }
 
 // New begins to take part.
 func New(cfg Config) *Backups {
-	b := &Backups{cfg: cfg, written: prometheus.NewGauge(prometheus.GaugeOpts{
+	s := &Backups{cfg: cfg, lastBackupTime: prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "stockade_backup_timestamp_seconds",
 		Help: "Time of the last cluster backup taken through this node, as a Unix timestamp. 0 if there has been none.",
 	})}
 	if cfg.Metrics != nil {
-		cfg.Metrics.MustRegister(b.written)
+		cfg.Metrics.MustRegister(s.lastBackupTime)
 	}
 	if at := clusterconfig.LastBackup(cfg.DataDir); !at.IsZero() {
-		b.written.Set(float64(at.Unix()))
+		s.lastBackupTime.Set(float64(at.Unix()))
 	}
-	b.server.cfg = &b.cfg
-	cfg.Streams.HandleStreams(peernet.Backups, b.server.serve)
-	return b
+	s.server.cfg = &s.cfg
+	cfg.Streams.HandleStreams(peernet.Backups, s.server.serve)
+	return s
 }
 
 // OnSecret has renew called when the secret has changed that keys, buyers and ids are hashed with
 // (Cluster.Secret). It returns when no request is in flight any more that was hashed with another.
-func (b *Backups) OnSecret(renew func(context.Context) error) { b.server.renew.Store(&renew) }
+func (s *Backups) OnSecret(callback func(context.Context) error) {
+	s.server.onSecretChange.Store(&callback)
+}
 
 // connect opens an exchange with a node.
-func (b *Backups) connect(ctx context.Context, id shardrpc.NodeID, shard allocator.ShardID) (*exchange, error) {
-	if id == b.cfg.Node {
-		here, there := net.Pipe()
-		return newExchange(here), b.cfg.Streams.Go(func(ctx context.Context) {
-			defer func() { _ = there.Close() }()
-			stop := context.AfterFunc(ctx, func() { _ = there.Close() })
+func (s *Backups) connect(ctx context.Context, id shardrpc.NodeID, shard allocator.ShardID) (*session, error) {
+	if id == s.cfg.Node {
+		local, remote := net.Pipe()
+		return newSession(local), s.cfg.Streams.Go(func(ctx context.Context) {
+			defer func() { _ = remote.Close() }()
+			stop := context.AfterFunc(ctx, func() { _ = remote.Close() })
 			defer stop()
-			b.server.serve(there, "", uint16(shard))
+			s.server.serve(remote, "", uint16(shard))
 		})
 	}
-	m, ok := b.cfg.Cluster().Member(id)
+	m, ok := s.cfg.Cluster().Member(id)
 	if !ok {
 		return nil, fmt.Errorf("node %s is not a cluster member", id)
 	}
-	c, err := b.cfg.Streams.Open(ctx, m.Server(), peernet.Backups, uint16(shard))
+	c, err := s.cfg.Streams.Open(ctx, m.Server(), peernet.Backups, uint16(shard))
 	if err != nil {
 		return nil, err
 	}
-	return newExchange(c), nil
+	return newSession(c), nil
 }
 
-// askLeader opens an exchange with the leader of a shard by a question, which it repeats
+// openLeaderSession opens an exchange with the leader of a shard by a question, which it repeats
 // until a leader answers or ctx ends. The error is an *shardrpc.UnavailableError.
-func (b *Backups) askLeader(ctx context.Context, shard allocator.ShardID, q question) (*exchange, reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, leaderPatience)
+func (s *Backups) openLeaderSession(ctx context.Context, shard allocator.ShardID, req request) (*session, response, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
-	directory, reason := b.cfg.Directory, shardrpc.ReasonNotLeader
-	pause := time.NewTicker(leaderPause)
+	directory, reason := s.cfg.Directory, shardrpc.ReasonNotLeader
+	pause := time.NewTicker(leaderPollInterval)
 	defer pause.Stop()
 	for {
 		if id, _, ok := directory.Leader(shard); ok {
-			x, err := b.connect(ctx, id, shard)
-			var a reply
+			sess, err := s.connect(ctx, id, shard)
+			var resp response
 			if err == nil {
-				if a, err = x.ask(ctx, q); err == nil && a.Reason == shardrpc.ReasonNone {
-					return x, a, nil
+				if resp, err = sess.call(ctx, req); err == nil && resp.Reason == shardrpc.ReasonNone {
+					return sess, resp, nil
 				}
-				_ = x.Close()
+				_ = sess.Close()
 			}
-			if reason = a.Reason; err != nil {
+			if reason = resp.Reason; err != nil {
 				reason = shardrpc.ReasonUnreachable
-				b.cfg.Log.Debug("cannot reach shard leader", "shard", int(shard), "leader", string(id), "error", err)
+				s.cfg.Log.Debug("cannot reach shard leader", "shard", int(shard), "leader", string(id), "error", err)
 			}
-			if directory.Forget(shard, id); a.Leader != "" {
-				directory.Learn(shard, a.Leader)
+			if directory.Forget(shard, id); resp.Leader != "" {
+				directory.Learn(shard, resp.Leader)
 			}
 		}
 		select {
 		case <-pause.C:
 		case <-ctx.Done():
-			return nil, reply{}, &shardrpc.UnavailableError{Shard: shard, Reason: reason}
+			return nil, response{}, &shardrpc.UnavailableError{Shard: shard, Reason: reason}
 		}
 	}
 }

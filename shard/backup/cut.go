@@ -20,101 +20,101 @@ import (
 // that are too old beside the others (allocator.Behind) are frozen anew, until all fit together. Then
 // one after the other is sent. A state includes all that its shard answered before the backup began.
 
-// cutLimit bounds the time until the states fit together. Transfers take milliseconds, and so does a
+// cutTimeout bounds the time until the states fit together. Transfers take milliseconds, and so does a
 // round: a few are enough.
-const cutLimit = 30 * time.Second
+const cutTimeout = 30 * time.Second
 
-// errNoCut: see cutLimit.
-var errNoCut = errors.New("cannot capture a consistent state because the shards are transferring stock too quickly: try again")
+// errCutTimeout: see cutTimeout.
+var errCutTimeout = errors.New("cannot capture a consistent state because the shards are transferring stock too quickly: try again")
 
 // Backup writes a backup of the cluster. After an error what was written is no backup, and is refused
 // as one. An *shardrpc.UnavailableError says that a shard could not be used, and comes before anything
 // is written.
-func (b *Backups) Backup(ctx context.Context, w io.Writer) error {
-	taken := b.cfg.Clock.Wall().UTC()
-	cut, err := b.freeze(ctx)
+func (s *Backups) Backup(ctx context.Context, w io.Writer) error {
+	taken := s.cfg.Clock.Wall().UTC()
+	cut, err := s.freezeCut(ctx)
 	defer cut.close()
 	if err != nil {
 		return err
 	}
 	stop := context.AfterFunc(ctx, cut.close)
 	defer stop()
-	cluster := b.cfg.Cluster()
+	cluster := s.cfg.Cluster()
 	secret := cluster.Secret()
 	file, err := raftfsm.NewBackupWriter(w, raftfsm.BackupHeader{
-		Format: cluster.Format, Number: rand.Uint64()>>1 + 1, ClusterID: cluster.ID, Version: b.cfg.Version, Taken: taken,
-		RetentionMS: cluster.RetentionMS, HashSecret: secret[:], InUse: cluster.InUse, Split: cut.split(), Shards: cut.states(),
+		Format: cluster.Format, Number: rand.Uint64()>>1 + 1, ClusterID: cluster.ID, Version: s.cfg.Version, Taken: taken,
+		RetentionMS: cluster.RetentionMS, HashSecret: secret[:], InUse: cluster.InUse, Split: cut.includesSplit(), Shards: cut.states(),
 	})
 	if err != nil {
 		return fmt.Errorf("start backup: %w", err)
 	}
-	for i, h := range cut {
-		err := h.say(question{Ask: askSend})
+	for i, held := range cut {
+		err := held.send(request{Ask: opSendSnapshot})
 		if err == nil {
-			err = file.Shard(raftfsm.NewBlockReader(h.in))
+			err = file.Shard(raftfsm.NewBlockReader(held.in))
 		}
 		if err != nil {
 			return fmt.Errorf("back up shard %d: %w", i, errors.Join(context.Cause(ctx), err))
 		}
-		_ = h.Close() // the leader lets its state go
+		_ = held.Close() // the leader lets its state go
 	}
 	if err := file.Close(); err != nil {
 		return fmt.Errorf("finish backup: %w", err)
 	}
-	b.written.Set(float64(taken.Unix()))
-	if err := clusterconfig.KeepBackup(b.cfg.DataDir, taken); err != nil {
-		b.cfg.Log.Warn("cannot save the backup time; it will be lost when this node restarts", "error", err)
+	s.lastBackupTime.Set(float64(taken.Unix()))
+	if err := clusterconfig.KeepBackup(s.cfg.DataDir, taken); err != nil {
+		s.cfg.Log.Warn("cannot save the backup time; it will be lost when this node restarts", "error", err)
 	}
 	return nil
 }
 
-// frozen are the states that the leaders hold, by shard.
-type frozen []*frozenShard
+// frozenCut are the states that the leaders hold, by shard.
+type frozenCut []*frozenShard
 
 type frozenShard struct {
-	*exchange // nil: not yet
-	state     raftfsm.BackupOfOne
-	split     bool // the leader's node knows that the cluster was
+	*session // nil: not yet
+	state    raftfsm.BackupOfOne
+	split    bool // the leader's node knows that the cluster was
 }
 
 // close has all states let go.
-func (f frozen) close() {
-	for _, h := range f {
-		if h.exchange != nil {
-			_ = h.Close()
+func (f frozenCut) close() {
+	for _, held := range f {
+		if held.session != nil {
+			_ = held.Close()
 		}
 	}
 }
 
-func (f frozen) states() []raftfsm.BackupOfOne {
+func (f frozenCut) states() []raftfsm.BackupOfOne {
 	all := make([]raftfsm.BackupOfOne, len(f))
-	for i, h := range f {
-		all[i] = h.state
+	for i, held := range f {
+		all[i] = held.state
 	}
 	return all
 }
 
-// split reports whether any of the states may have reservations from after a split.
-func (f frozen) split() bool {
-	return slices.ContainsFunc(f, func(h *frozenShard) bool { return h.split })
+// includesSplit reports whether any of the states may have reservations from after a split.
+func (f frozenCut) includesSplit() bool {
+	return slices.ContainsFunc(f, func(held *frozenShard) bool { return held.split })
 }
 
-// freeze has the leaders freeze states that fit together.
-func (b *Backups) freeze(ctx context.Context) (frozen, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, cutLimit, errNoCut)
+// freezeCut has the leaders freeze states that fit together.
+func (s *Backups) freezeCut(ctx context.Context) (frozenCut, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, cutTimeout, errCutTimeout)
 	defer cancel()
-	shards := b.cfg.Cluster().Shards
-	all, old := make(frozen, shards), make([]allocator.ShardID, shards)
+	shards := s.cfg.Cluster().Shards
+	all, stale := make(frozenCut, shards), make([]allocator.ShardID, shards)
 	for i := range all {
-		all[i], old[i] = new(frozenShard), allocator.ShardID(i)
+		all[i], stale[i] = new(frozenShard), allocator.ShardID(i)
 	}
-	for len(old) > 0 {
-		errs := make([]error, len(old))
-		var asked sync.WaitGroup
-		for i, shard := range old {
-			asked.Go(func() { errs[i] = b.freezeShard(ctx, shard, all[shard]) })
+	for len(stale) > 0 {
+		errs := make([]error, len(stale))
+		var requests sync.WaitGroup
+		for i, shard := range stale {
+			requests.Go(func() { errs[i] = s.freezeShard(ctx, shard, all[shard]) })
 		}
-		asked.Wait()
+		requests.Wait()
 		if err := errors.Join(errs...); err != nil {
 			return all, err
 		}
@@ -122,27 +122,27 @@ func (b *Backups) freeze(ctx context.Context) (frozen, error) {
 			return all, context.Cause(ctx)
 		}
 		vectors := make([]allocator.Vector, len(all))
-		for i, h := range all {
-			vectors[i] = h.state.Vector
+		for i, held := range all {
+			vectors[i] = held.state.Vector
 		}
-		old = allocator.Behind(vectors)
+		stale = allocator.Behind(vectors)
 	}
 	return all, nil
 }
 
 // freezeShard has a leader freeze its state, in place of the one that it holds.
-func (b *Backups) freezeShard(ctx context.Context, shard allocator.ShardID, h *frozenShard) error {
-	if h.exchange != nil {
-		if a, err := h.ask(ctx, question{Ask: askFreeze}); err == nil {
-			h.state, h.split = a.Frozen, a.Split
+func (s *Backups) freezeShard(ctx context.Context, shard allocator.ShardID, held *frozenShard) error {
+	if held.session != nil {
+		if resp, err := held.call(ctx, request{Ask: opFreeze}); err == nil {
+			held.state, held.split = resp.Frozen, resp.Split
 			return nil
 		}
-		_ = h.Close() // the leader is gone: ask the next one
-		h.exchange = nil
+		_ = held.Close() // the leader is gone: ask the next one
+		held.session = nil
 	}
-	x, a, err := b.askLeader(ctx, shard, question{Ask: askFreeze})
+	sess, resp, err := s.openLeaderSession(ctx, shard, request{Ask: opFreeze})
 	if err == nil {
-		h.exchange, h.state, h.split = x, a.Frozen, a.Split
+		held.session, held.state, held.split = sess, resp.Frozen, resp.Split
 	}
 	return err
 }

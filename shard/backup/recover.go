@@ -48,12 +48,12 @@ type RecoveredShard struct {
 	fsm      *raftfsm.FSM
 }
 
-// survivor is the data directory of a node that does not run.
-type survivor struct {
+// offlineNode is the data directory of a node that does not run.
+type offlineNode struct {
 	clusterconfig.Found
-	dir    string
-	log    *wal.Reader
-	newest time.Time // log time of its newest entry
+	dir           string
+	log           *wal.Reader
+	newestLogTime time.Time // log time of its newest entry
 }
 
 // Majority reports whether the directories have more than half of the replicas of each shard. Then their
@@ -70,19 +70,19 @@ func (r *Recovery) Majority() bool {
 // Recover reads what the data directories of nodes have. It fails if they are not enough.
 func Recover(dirs []string) (*Recovery, error) {
 	r := new(Recovery)
-	var all []*survivor
+	var all []*offlineNode
 	defer func() {
 		for _, s := range all {
 			_ = s.log.Close() // it was only read
 		}
 	}()
 	for _, dir := range dirs {
-		s, err := openSurvivor(dir)
+		s, err := openOfflineNode(dir)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, s)
-		if first := slices.IndexFunc(all, func(o *survivor) bool { return o.Incarnation == s.Incarnation }); first < len(all)-1 {
+		if first := slices.IndexFunc(all, func(o *offlineNode) bool { return o.Incarnation == s.Incarnation }); first < len(all)-1 {
 			return nil, fmt.Errorf("%s and %s both belong to node %s: specify only one of them", all[first].dir, dir, s.NodeID)
 		}
 		if r.Cluster != nil && r.Cluster.ID != s.Cluster.ID {
@@ -92,11 +92,11 @@ func Recover(dirs []string) (*Recovery, error) {
 			r.Cluster = s.Cluster
 		}
 	}
-	return r, r.read(all)
+	return r, r.rebuildShards(all)
 }
 
-// openSurvivor opens a data directory to read it.
-func openSurvivor(dir string) (*survivor, error) {
+// openOfflineNode opens a data directory to read it.
+func openOfflineNode(dir string) (*offlineNode, error) {
 	found, ok, err := clusterconfig.Inspect(dir)
 	switch {
 	case err != nil:
@@ -112,36 +112,36 @@ func openSurvivor(dir string) (*survivor, error) {
 		return nil, fmt.Errorf("node %s is still running with data directory %s (process %s): stop it first", found.NodeID, dir, process)
 	}
 	log, err := wal.OpenReader(filepath.Join(dir, clusterconfig.JournalDir), found.Shards)
-	return &survivor{Found: found, dir: dir, log: log}, err
+	return &offlineNode{Found: found, dir: dir, log: log}, err
 }
 
-// read brings the states of all shards to where they fit together.
-func (r *Recovery) read(all []*survivor) error {
-	replayed := make([]*replay, r.Cluster.Shards)
-	had := make([][]allocator.Vector, len(replayed))
+// rebuildShards brings the states of all shards to where they fit together.
+func (r *Recovery) rebuildShards(all []*offlineNode) error {
+	replayed := make([]*replayedReplica, r.Cluster.Shards)
+	vectors := make([][]allocator.Vector, len(replayed))
 	for shard := range replayed {
-		best, replicas, err := r.best(all, shard)
+		best, replicas, err := r.replayBestReplica(all, shard)
 		if err != nil {
 			return err
 		}
-		replayed[shard], had[shard] = best, best.vectors
-		r.Shards = append(r.Shards, RecoveredShard{Node: best.from.NodeID, Replicas: replicas})
+		replayed[shard], vectors[shard] = best, best.vectors
+		r.Shards = append(r.Shards, RecoveredShard{Node: best.source.NodeID, Replicas: replicas})
 	}
-	chosen, ok := allocator.Newest(had)
+	chosen, ok := allocator.Newest(vectors)
 	if !ok {
 		return errors.New("the replicas are from different points in time, and their stock totals are inconsistent: add the data directories of more nodes, or restore the latest backup")
 	}
 	for shard, p := range replayed {
 		s := &r.Shards[shard]
-		if next := chosen[shard] + 1; next < len(p.entries) {
-			older, err := r.replay(p.from, shard, p.entries[next]-1)
+		if next := chosen[shard] + 1; next < len(p.vectorIndexes) {
+			older, err := r.replayReplica(p.source, shard, p.vectorIndexes[next]-1)
 			if err != nil {
 				return err
 			}
-			s.LeftOut, p = p.last-older.last, older
+			s.LeftOut, p = p.lastIndex-older.lastIndex, older
 		}
-		s.fsm, s.Index, s.Time = p.fsm, p.last, p.time()
-		until := p.from.newest
+		s.fsm, s.Index, s.Time = p.fsm, p.lastIndex, p.logTime()
+		until := p.source.newestLogTime
 		if s.LeftOut > 0 {
 			until = s.Time
 		}
@@ -152,16 +152,16 @@ func (r *Recovery) read(all []*survivor) error {
 	return nil
 }
 
-// best replays the replica of a shard that has the most, as an election would choose it, and counts
+// replayBestReplica replays the replica of a shard that has the most, as an election would choose it, and counts
 // the replicas. One that is damaged is passed over if there is another.
-func (r *Recovery) best(all []*survivor, shard int) (best *replay, replicas int, err error) {
+func (r *Recovery) replayBestReplica(all []*offlineNode, shard int) (best *replayedReplica, replicas int, err error) {
 	type candidate struct {
-		*survivor
+		*offlineNode
 		last snapshots.Last
 	}
 	var candidates []candidate
 	for _, s := range all {
-		if last := s.last(shard); last.Index > 0 {
+		if last := s.lastEntry(shard); last.Index > 0 {
 			candidates = append(candidates, candidate{s, last})
 		}
 	}
@@ -170,7 +170,7 @@ func (r *Recovery) best(all []*survivor, shard int) (best *replay, replicas int,
 	})
 	errs := []error{fmt.Errorf("none of these directories contains a usable replica of shard %d: add the data directories of more nodes, or restore the latest backup", shard)}
 	for i, c := range candidates {
-		p, err := r.replay(c.survivor, shard, math.MaxUint64)
+		p, err := r.replayReplica(c.offlineNode, shard, math.MaxUint64)
 		if err == nil {
 			return p, len(candidates) - i, nil
 		}
@@ -179,8 +179,8 @@ func (r *Recovery) best(all []*survivor, shard int) (best *replay, replicas int,
 	return nil, 0, errors.Join(errs...)
 }
 
-// last is the last entry of a shard; the zero value: there is none.
-func (s *survivor) last(shard int) snapshots.Last {
+// lastEntry is the last entry of a shard; the zero value: there is none.
+func (s *offlineNode) lastEntry(shard int) snapshots.Last {
 	held := s.log.Held[shard]
 	last := snapshots.Last{Index: held.Last, Term: held.LastTerm}
 	if found, _ := snapshots.Find(clusterconfig.ReplicaDir(s.dir, shard)); len(found) > 0 && found[0].Index > last.Index { // replay has its errors
@@ -189,18 +189,18 @@ func (s *survivor) last(shard int) snapshots.Last {
 	return last
 }
 
-// replay is the state of a replica, made anew from its snapshot and its log.
-type replay struct {
-	from    *survivor
-	fsm     *raftfsm.FSM
-	last    uint64             // the last entry
-	entries []uint64           // those that changed what was exchanged with other shards, and the first
-	vectors []allocator.Vector // what was exchanged, from each of these on
+// replayedReplica is the state of a replica, made anew from its snapshot and its log.
+type replayedReplica struct {
+	source        *offlineNode
+	fsm           *raftfsm.FSM
+	lastIndex     uint64             // the last entry
+	vectorIndexes []uint64           // those that changed what was exchanged with other shards, and the first
+	vectors       []allocator.Vector // what was exchanged, from each of these on
 }
 
-// replay applies what a replica has up to an entry.
-func (r *Recovery) replay(from *survivor, shard int, until uint64) (*replay, error) {
-	p := &replay{from: from}
+// replayReplica applies what a replica has up to an entry.
+func (r *Recovery) replayReplica(from *offlineNode, shard int, until uint64) (*replayedReplica, error) {
+	p := &replayedReplica{source: from}
 	var failed error
 	var err error
 	p.fsm, err = raftfsm.NewFSM(raftfsm.FSMConfig{
@@ -212,11 +212,11 @@ func (r *Recovery) replay(from *survivor, shard int, until uint64) (*replay, err
 	if err != nil {
 		return nil, err
 	}
-	first, end, err := p.load(shard)
+	first, end, err := p.loadSnapshot(shard)
 	if err != nil {
 		return nil, err
 	}
-	p.note()
+	p.recordVector()
 	for index := first; index <= min(end, until); index++ {
 		var entry raft.Log
 		if err := from.log.Entry(shard, index, &entry); err != nil {
@@ -225,19 +225,19 @@ func (r *Recovery) replay(from *survivor, shard int, until uint64) (*replay, err
 		if p.fsm.Apply(&entry); failed != nil {
 			return nil, fmt.Errorf("%s: %w", from.dir, failed)
 		}
-		p.last = index
-		p.note()
+		p.lastIndex = index
+		p.recordVector()
 	}
 	if p.fsm.Restoring() {
 		return nil, fmt.Errorf("%s: shard %d contains an unfinished restore: restore that backup into a new cluster", from.dir, shard)
 	}
-	from.newest = slices.MaxFunc([]time.Time{from.newest, p.time()}, time.Time.Compare)
+	from.newestLogTime = slices.MaxFunc([]time.Time{from.newestLogTime, p.logTime()}, time.Time.Compare)
 	return p, nil
 }
 
-// load brings in the newest snapshot, and gives the entries of the log that follow it.
-func (p *replay) load(shard int) (first, end uint64, err error) {
-	dir, held := clusterconfig.ReplicaDir(p.from.dir, shard), p.from.log.Held[shard]
+// loadSnapshot brings in the newest snapshot, and gives the entries of the log that follow it.
+func (p *replayedReplica) loadSnapshot(shard int) (first, end uint64, err error) {
+	dir, held := clusterconfig.ReplicaDir(p.source.dir, shard), p.source.log.Held[shard]
 	found, err := snapshots.Find(dir)
 	if err != nil {
 		return 0, 0, err
@@ -256,31 +256,31 @@ func (p *replay) load(shard int) (first, end uint64, err error) {
 		if err = errors.Join(err, file.Close()); err != nil {
 			return 0, 0, fmt.Errorf("%s: %w", newest.State, err)
 		}
-		p.last = newest.Index
+		p.lastIndex = newest.Index
 	}
 	if err := snapshots.CheckGap(dir, held.First, held.Last, newest.Last); err != nil {
 		return 0, 0, err
 	}
 	if held.First > 0 && held.First <= newest.Index && newest.Index <= held.Last {
 		var same raft.Log
-		if err := p.from.log.Entry(shard, newest.Index, &same); err != nil || same.Term != newest.Term {
+		if err := p.source.log.Entry(shard, newest.Index, &same); err != nil || same.Term != newest.Term {
 			return 1, 0, err // these entries were never committed
 		}
 	}
 	return max(held.First, newest.Index+1), held.Last, nil
 }
 
-// note keeps what was exchanged with other shards, if that has changed.
-func (p *replay) note() {
+// recordVector keeps what was exchanged with other shards, if that has changed.
+func (p *replayedReplica) recordVector() {
 	var v allocator.Vector
 	p.fsm.Read(func(s *ledger.State) { v = s.Vector() })
 	if n := len(p.vectors); n == 0 || !v.Equal(&p.vectors[n-1]) {
-		p.entries, p.vectors = append(p.entries, p.last), append(p.vectors, v)
+		p.vectorIndexes, p.vectors = append(p.vectorIndexes, p.lastIndex), append(p.vectors, v)
 	}
 }
 
-// time is the log time of the state.
-func (p *replay) time() (now time.Time) {
+// logTime is the log time of the state.
+func (p *replayedReplica) logTime() (now time.Time) {
 	p.fsm.Read(func(s *ledger.State) { now = time.UnixMilli(int64(s.Now())).UTC() })
 	return now
 }
@@ -303,9 +303,9 @@ func (r *Recovery) Backup(w io.Writer, version string) error {
 	}
 	for _, s := range r.Shards {
 		header, view := s.fsm.Freeze()
-		from, to := io.Pipe()
-		go func() { _ = to.CloseWithError(raftfsm.WriteCompressed(to, header, view)) }() // until from is closed
-		if err := errors.Join(b.Shard(from), from.Close()); err != nil {
+		reader, writer := io.Pipe()
+		go func() { _ = writer.CloseWithError(raftfsm.WriteCompressed(writer, header, view)) }() // until from is closed
+		if err := errors.Join(b.Shard(reader), reader.Close()); err != nil {
 			return err
 		}
 	}

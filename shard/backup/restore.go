@@ -21,9 +21,9 @@ import (
 // as it has stock in. Only then the shards open. When it fails in the middle they stay closed, and it can be repeated: what is loaded
 // stays loaded.
 
-// openLimit bounds the last steps. They don't end with the client: some shards would sell and others
+// reopenTimeout bounds the last steps. They don't end with the client: some shards would sell and others
 // not.
-const openLimit = time.Minute
+const reopenTimeout = time.Minute
 
 // Errors of Restore, beside raftfsm.ErrBackupDamaged and *shardrpc.UnavailableError. In all these
 // cases nothing was changed.
@@ -55,40 +55,40 @@ type Restored struct {
 }
 
 // Restore brings a backup into the cluster, which must be empty, with all its nodes up.
-func (b *Backups) Restore(ctx context.Context, backup io.Reader) (Restored, error) {
-	file, err := b.spool(backup)
+func (s *Backups) Restore(ctx context.Context, backup io.Reader) (Restored, error) {
+	file, err := s.spoolToTempFile(backup)
 	if err != nil {
 		return Restored{}, err
 	}
 	defer func() { _ = errors.Join(file.Close(), os.Remove(file.Name())) }() // where it still has its name
-	var done Restored
-	if done.BackupHeader, done.BackupTotals, err = raftfsm.VerifyBackup(file, nil); err != nil {
-		return done, err
+	var result Restored
+	if result.BackupHeader, result.BackupTotals, err = raftfsm.VerifyBackup(file, nil); err != nil {
+		return result, err
 	}
-	switch cluster := b.cfg.Cluster(); {
-	case len(done.Shards) != cluster.Shards || done.RetentionMS != cluster.RetentionMS:
-		return done, fmt.Errorf("%w: start a new cluster with --shards %d --retention %v",
-			ErrOtherSettings, len(done.Shards), time.Duration(done.RetentionMS)*time.Millisecond)
-	case done.Format > cluster.Format:
-		return done, fmt.Errorf("%w: the backup has format %d, but the cluster uses format %d until its upgrade is finalized: run stockade cluster upgrade", ErrOtherSettings, done.Format, cluster.Format)
+	switch cluster := s.cfg.Cluster(); {
+	case len(result.Shards) != cluster.Shards || result.RetentionMS != cluster.RetentionMS:
+		return result, fmt.Errorf("%w: start a new cluster with --shards %d --retention %v",
+			ErrOtherSettings, len(result.Shards), time.Duration(result.RetentionMS)*time.Millisecond)
+	case result.Format > cluster.Format:
+		return result, fmt.Errorf("%w: the backup has format %d, but the cluster uses format %d until its upgrade is finalized: run stockade cluster upgrade", ErrOtherSettings, result.Format, cluster.Format)
 	}
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return done, err
+		return result, err
 	}
-	r := &restore{backups: b, ctx: ctx, header: &done.BackupHeader}
-	defer r.end()
+	r := &restoreRun{service: s, ctx: ctx, header: &result.BackupHeader}
+	defer r.closeSessions()
 	if err := r.run(file); err != nil {
-		return done, err
+		return result, err
 	}
-	done.At = b.cfg.Clock.Wall().UTC()
-	b.cfg.Log.Warn("backup restored", "of_cluster", done.ClusterID, "taken", done.Taken, "skus", done.SKUs, "reservations", done.Reservations)
-	return done, nil
+	result.At = s.cfg.Clock.Wall().UTC()
+	s.cfg.Log.Warn("backup restored", "of_cluster", result.ClusterID, "taken", result.Taken, "skus", result.SKUs, "reservations", result.Reservations)
+	return result, nil
 }
 
-// spool keeps a backup in a file without a name, which is gone with the process. Windows keeps the name of
+// spoolToTempFile keeps a backup in a file without a name, which is gone with the process. Windows keeps the name of
 // an open file.
-func (b *Backups) spool(backup io.Reader) (*os.File, error) {
-	file, err := os.CreateTemp(b.cfg.DataDir, "restore-*")
+func (s *Backups) spoolToTempFile(backup io.Reader) (*os.File, error) {
+	file, err := os.CreateTemp(s.cfg.DataDir, "restore-*")
 	if err != nil {
 		return nil, err
 	}
@@ -104,75 +104,75 @@ func (b *Backups) spool(backup io.Reader) (*os.File, error) {
 	return file, nil
 }
 
-// restore is one under way.
-type restore struct {
-	backups *Backups
+// restoreRun is one under way.
+type restoreRun struct {
+	service *Backups
 	ctx     context.Context // of the client
 	header  *raftfsm.BackupHeader
-	leaders []*exchange // by shard
-	nodes   map[shardrpc.NodeID]*exchange
+	leaders []*session // by shard
+	nodes   map[shardrpc.NodeID]*session
 }
 
-func (r *restore) end() {
-	for _, x := range slices.AppendSeq(slices.Clone(r.leaders), maps.Values(r.nodes)) {
-		_ = x.Close()
+func (r *restoreRun) closeSessions() {
+	for _, sess := range slices.AppendSeq(slices.Clone(r.leaders), maps.Values(r.nodes)) {
+		_ = sess.Close()
 	}
 }
 
-func (r *restore) run(file io.Reader) error {
-	states, err := r.meet()
+func (r *restoreRun) run(file io.Reader) error {
+	states, err := r.openSessions()
 	if err != nil {
 		return err
 	}
-	switch judge(states) {
-	case inUse:
+	switch chooseRestorePlan(states) {
+	case planReject:
 		// An earlier restore may have closed some shards before it met one that is not empty.
-		return errors.Join(ErrClusterInUse, r.open(states))
-	case nearlyDone:
-		return r.open(states)
+		return errors.Join(ErrClusterInUse, r.reopenShards(states))
+	case planFinishOpening:
+		return r.reopenShards(states)
 	}
-	if err := r.load(file); err != nil {
+	if err := r.loadAllShards(file); err != nil {
 		return &HalfRestoredError{err}
 	}
 	return nil
 }
 
-// meet connects to the leaders and to all nodes, and asks how far an earlier restore is.
-func (r *restore) meet() (states []raftfsm.RestoreState, err error) {
+// openSessions connects to the leaders and to all nodes, and asks how far an earlier restore is.
+func (r *restoreRun) openSessions() (states []raftfsm.RestoreState, err error) {
 	for shard := range r.header.Shards {
-		x, a, err := r.backups.askLeader(r.ctx, allocator.ShardID(shard), question{Ask: askState})
+		sess, resp, err := r.service.openLeaderSession(r.ctx, allocator.ShardID(shard), request{Ask: opRestoreState})
 		if err != nil {
 			return nil, err
 		}
-		r.leaders, states = append(r.leaders, x), append(states, a.Restore)
+		r.leaders, states = append(r.leaders, sess), append(states, resp.Restore)
 	}
-	r.nodes = make(map[shardrpc.NodeID]*exchange)
-	for _, m := range r.backups.cfg.Cluster().Members {
-		x, err := r.backups.connect(r.ctx, m.ID, 0)
+	r.nodes = make(map[shardrpc.NodeID]*session)
+	for _, m := range r.service.cfg.Cluster().Members {
+		sess, err := r.service.connect(r.ctx, m.ID, 0)
 		if err != nil {
 			return nil, fmt.Errorf("%w, but node %s is unreachable: %w", ErrNodeMissing, m.ID, err)
 		}
-		r.nodes[m.ID] = x
+		r.nodes[m.ID] = sess
 	}
 	return states, nil
 }
 
-// course is what to do about what the shards have.
-type course uint8
+// restorePlan is what to do about what the shards have.
+type restorePlan uint8
 
 const (
-	begin      course = iota // nothing would be lost
-	inUse                    // something would
-	nearlyDone               // a restore has ended while it opened the shards: open the rest
+	planLoad          restorePlan = iota // nothing would be lost
+	planReject                           // something would
+	planFinishOpening                    // a restore has ended while it opened the shards: open the rest
 )
 
-// judge decides. A shard opens only when all are loaded, so one that is open and not empty beside
+// chooseRestorePlan decides. A shard opens only when all are loaded, so one that is open and not empty beside
 // one that is loaded and closed came from the same restore.
-func judge(states []raftfsm.RestoreState) course {
-	full, loaded, closed := false, 0, 0
+func chooseRestorePlan(states []raftfsm.RestoreState) restorePlan {
+	hasData, loaded, closed := false, 0, 0
 	for _, s := range states {
 		if s.Number == 0 {
-			full = full || !s.Empty
+			hasData = hasData || !s.Empty
 			continue
 		}
 		closed++
@@ -181,22 +181,22 @@ func judge(states []raftfsm.RestoreState) course {
 		}
 	}
 	switch {
-	case !full:
-		return begin
+	case !hasData:
+		return planLoad
 	case closed > 0 && loaded == closed:
-		return nearlyDone
+		return planFinishOpening
 	}
-	return inUse
+	return planReject
 }
 
-// load closes all shards, has them take their states, and opens them.
-func (r *restore) load(file io.Reader) error {
+// loadAllShards closes all shards, has them take their states, and opens them.
+func (r *restoreRun) loadAllShards(file io.Reader) error {
 	for shard := range r.leaders {
-		if _, err := r.step(r.ctx, shard, question{Ask: askClose, Number: r.header.Number}); err != nil {
+		if _, err := r.callLeader(r.ctx, shard, request{Ask: opCloseShard, Number: r.header.Number}); err != nil {
 			return err
 		}
 	}
-	changed, err := r.step(r.ctx, 0, question{Ask: askSecret, Secret: r.header.HashSecret, InUse: r.header.Used(), Split: r.header.Split})
+	changed, err := r.callLeader(r.ctx, 0, request{Ask: opSetSecret, Secret: r.header.HashSecret, InUse: r.header.Used(), Split: r.header.Split})
 	if err != nil {
 		return err
 	}
@@ -209,55 +209,55 @@ func (r *restore) load(file io.Reader) error {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), openLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), reopenTimeout)
 	defer cancel()
-	for id, x := range r.nodes {
-		a, err := x.ask(ctx, question{Ask: askAdopt, Cluster: changed.Cluster})
-		if err = a.orError(err); err != nil {
+	for id, sess := range r.nodes {
+		resp, err := sess.call(ctx, request{Ask: opAdoptCluster, Cluster: changed.Cluster})
+		if err = resp.combinedError(err); err != nil {
 			return fmt.Errorf("node %s could not apply the backup's hash secret: %w", id, err)
 		}
 	}
-	return r.openAll(ctx, func(int) uint64 { return r.header.Number })
+	return r.openShards(ctx, func(int) uint64 { return r.header.Number })
 }
 
 // loadShard sends a shard its state.
-func (r *restore) loadShard(shard int, snapshot io.Reader) error {
-	x := r.leaders[shard]
-	stop := context.AfterFunc(r.ctx, func() { _ = x.Close() })
+func (r *restoreRun) loadShard(shard int, snapshot io.Reader) error {
+	sess := r.leaders[shard]
+	stop := context.AfterFunc(r.ctx, func() { _ = sess.Close() })
 	defer stop()
-	if err := x.say(question{Ask: askLoad, Number: r.header.Number}); err != nil {
+	if err := sess.send(request{Ask: opLoadShard, Number: r.header.Number}); err != nil {
 		return err
 	}
-	blocks := raftfsm.NewBlockWriter(x.out)
+	blocks := raftfsm.NewBlockWriter(sess.out)
 	_, err := io.Copy(blocks, snapshot)
 	if err == nil {
 		err = blocks.Close()
 	}
 	if err == nil {
-		err = x.out.Flush()
+		err = sess.out.Flush()
 	}
-	var a reply
+	var resp response
 	if err == nil {
-		err = x.hear(&a)
+		err = sess.receive(&resp)
 	}
-	if err = a.orError(err); err != nil {
+	if err = resp.combinedError(err); err != nil {
 		return fmt.Errorf("restore shard %d: %w", shard, errors.Join(context.Cause(r.ctx), err))
 	}
 	return nil
 }
 
-// open opens the shards that an earlier restore has closed.
-func (r *restore) open(states []raftfsm.RestoreState) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), openLimit)
+// reopenShards opens the shards that an earlier restore has closed.
+func (r *restoreRun) reopenShards(states []raftfsm.RestoreState) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), reopenTimeout)
 	defer cancel()
-	return r.openAll(ctx, func(shard int) uint64 { return states[shard].Number })
+	return r.openShards(ctx, func(shard int) uint64 { return states[shard].Number })
 }
 
-// openAll opens shards by the number of the restore that has closed them; 0: none has.
-func (r *restore) openAll(ctx context.Context, number func(shard int) uint64) error {
+// openShards opens shards by the number of the restore that has closed them; 0: none has.
+func (r *restoreRun) openShards(ctx context.Context, number func(shard int) uint64) error {
 	for shard := range r.leaders {
 		if n := number(shard); n != 0 {
-			if _, err := r.step(ctx, shard, question{Ask: askOpen, Number: n}); err != nil {
+			if _, err := r.callLeader(ctx, shard, request{Ask: opOpenShard, Number: n}); err != nil {
 				return err
 			}
 		}
@@ -265,19 +265,19 @@ func (r *restore) openAll(ctx context.Context, number func(shard int) uint64) er
 	return nil
 }
 
-// step has a leader do a step. When the leader is gone the next one is asked: each step may be done
+// callLeader has a leader do a step. When the leader is gone the next one is asked: each step may be done
 // twice.
-func (r *restore) step(ctx context.Context, shard int, q question) (reply, error) {
-	a, err := r.leaders[shard].ask(ctx, q)
+func (r *restoreRun) callLeader(ctx context.Context, shard int, req request) (response, error) {
+	resp, err := r.leaders[shard].call(ctx, req)
 	if err != nil {
 		_ = r.leaders[shard].Close()
-		var x *exchange
-		if x, a, err = r.backups.askLeader(ctx, allocator.ShardID(shard), q); err == nil {
-			r.leaders[shard] = x
+		var sess *session
+		if sess, resp, err = r.service.openLeaderSession(ctx, allocator.ShardID(shard), req); err == nil {
+			r.leaders[shard] = sess
 		}
 	}
-	if err = a.orError(err); err != nil {
-		return a, fmt.Errorf("restore shard %d: %w", shard, err)
+	if err = resp.combinedError(err); err != nil {
+		return resp, fmt.Errorf("restore shard %d: %w", shard, err)
 	}
-	return a, nil
+	return resp, nil
 }

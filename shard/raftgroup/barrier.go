@@ -12,8 +12,8 @@ import (
 // request: one slow write.
 const acceptTimeout = time.Second
 
-// barriers lets all callers that wait for a barrier of a group at the same time share one.
-type barriers struct {
+// barrierBatcher lets all callers that wait for a barrier of a group at the same time share one.
+type barrierBatcher struct {
 	raft *raft.Raft
 
 	mu      sync.Mutex
@@ -28,12 +28,12 @@ type barrierRound struct {
 	err  error // set before done is closed
 }
 
-func newBarriers(r *raft.Raft) *barriers { return &barriers{raft: r} }
+func newBarrierBatcher(r *raft.Raft) *barrierBatcher { return &barrierBatcher{raft: r} }
 
 // wait is Group.Barrier. One barrier is under way at a time; callers that come before the next one begins share
 // that.
-func (b *barriers) wait(ctx context.Context) error {
-	round := b.join()
+func (b *barrierBatcher) wait(ctx context.Context) error {
+	round := b.joinNextRound()
 	if round == nil {
 		return raft.ErrRaftShutdown
 	}
@@ -45,8 +45,8 @@ func (b *barriers) wait(ctx context.Context) error {
 	}
 }
 
-// join gives the round that begins next; nil when the group is closed.
-func (b *barriers) join() *barrierRound {
+// joinNextRound gives the round that begins next; nil when the group is closed.
+func (b *barrierBatcher) joinNextRound() *barrierRound {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {
@@ -63,15 +63,15 @@ func (b *barriers) join() *barrierRound {
 }
 
 // run runs rounds until nobody waits.
-func (b *barriers) run() {
-	for round := b.take(); round != nil; round = b.take() {
+func (b *barrierBatcher) run() {
+	for round := b.takeNextRound(); round != nil; round = b.takeNextRound() {
 		round.err = b.raft.Barrier(acceptTimeout).Error()
 		close(round.done)
 	}
 }
 
-// take gives the round that begins now; without one the rounds are over.
-func (b *barriers) take() *barrierRound {
+// takeNextRound gives the round that begins now; without one the rounds are over.
+func (b *barrierBatcher) takeNextRound() *barrierRound {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	round := b.next
@@ -86,7 +86,7 @@ func (b *barriers) take() *barrierRound {
 // close refuses new rounds and waits for those under way until ctx ends. It must
 // come before Raft's shutdown: a barrier that Raft leaves behind in a queue
 // never ends.
-func (b *barriers) close(ctx context.Context) {
+func (b *barrierBatcher) close(ctx context.Context) {
 	b.mu.Lock()
 	b.closed = true
 	running := b.running

@@ -16,8 +16,8 @@ import (
 // Who waits for a barrier shares it with everyone who came before it began.
 func TestBarriersAreShared(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		leader, _ := leaderOf(t, openServers(t, "a", "b"))
-		release := hang(leader)
+		leader, _ := waitForLeader(t, startReplicas(t, "a", "b"))
+		release := stallDisk(leader)
 		defer release()
 		leader.Raft.Barrier(0) // under way when the others come
 		before := leader.Raft.LastIndex()
@@ -40,8 +40,8 @@ func TestBarriersAreShared(t *testing.T) {
 
 func TestBarrierEndsWithItsContext(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		leader, _ := leaderOf(t, openServers(t, "a", "b"))
-		release := hang(leader)
+		leader, _ := waitForLeader(t, startReplicas(t, "a", "b"))
+		release := stallDisk(leader)
 		defer release()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
@@ -55,7 +55,7 @@ func TestBarrierEndsWithItsContext(t *testing.T) {
 // A replica that does not lead can't give a barrier.
 func TestBarrierOfAFollower(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		_, follower := leaderOf(t, openServers(t, "a", "b"))
+		_, follower := waitForLeader(t, startReplicas(t, "a", "b"))
 		if err := follower.Barrier(context.Background()); !errors.Is(err, raft.ErrNotLeader) {
 			t.Errorf("a follower gave a barrier: %v", err)
 		}

@@ -17,39 +17,39 @@ import (
 // So the node that returns has entries of older terms where the others have newer ones. It can't be elected
 // by them, and stops when it is to replace what was committed (journal.Log.DeleteRange).
 
-// coldAfter is after how long without a leader a replica starts cold. Others may have been led meanwhile.
-const coldAfter = time.Minute
+// coldStartAfter is after how long without a leader a replica starts cold. Others may have been led meanwhile.
+const coldStartAfter = time.Minute
 
-var firstTerm = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+var termEpoch = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // coldStart raises the term of the first election after a time without a leader.
 type coldStart struct {
-	mu    sync.Mutex
-	heard time.Time // when there was a leader; zero: not since the start
-	least uint64    // the term that was passed; 0: there was none to pass
+	mu           sync.Mutex
+	leaderSeenAt time.Time // when there was a leader; zero: not since the start
+	termFloor    uint64    // the term that was passed; 0: there was none to pass
 }
 
-// led notes that there is a leader.
-func (c *coldStart) led() {
+// recordLeaderContact notes that there is a leader.
+func (c *coldStart) recordLeaderContact() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.heard, c.least = time.Now(), 0
+	c.leaderSeenAt, c.termFloor = time.Now(), 0
 }
 
-// refuses reports whether somebody may have led in the term of a request for a vote, which is to be sent to others.
+// interceptVoteRequest reports whether somebody may have led in the term of a request for a vote, which is to be sent to others.
 // Then it has answered: Raft stands again, in the term after that of the answer. wall is the time of day.
-func (c *coldStart) refuses(req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse, wall time.Time) bool {
+func (c *coldStart) interceptVoteRequest(req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse, wall time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Since(c.heard) < coldAfter {
+	if time.Since(c.leaderSeenAt) < coldStartAfter {
 		return false
 	}
-	if c.least == 0 {
-		c.least = uint64(max(0, wall.Sub(firstTerm)/time.Second))
+	if c.termFloor == 0 {
+		c.termFloor = uint64(max(0, wall.Sub(termEpoch)/time.Second))
 	}
-	if req.Term > c.least {
+	if req.Term > c.termFloor {
 		return false
 	}
-	*resp = raft.RequestVoteResponse{RPCHeader: req.RPCHeader, Term: c.least}
+	*resp = raft.RequestVoteResponse{RPCHeader: req.RPCHeader, Term: c.termFloor}
 	return true
 }

@@ -14,10 +14,10 @@ import (
 func TestTermsAfterAFullStop(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var c coldStart
-		now := firstTerm.Add(1000 * time.Second)
+		now := termEpoch.Add(1000 * time.Second)
 		ask := func(term uint64) uint64 {
 			var resp raft.RequestVoteResponse
-			if !c.refuses(&raft.RequestVoteRequest{Term: term}, &resp, now) {
+			if !c.interceptVoteRequest(&raft.RequestVoteRequest{Term: term}, &resp, now) {
 				return 0
 			}
 			return resp.Term
@@ -27,11 +27,11 @@ func TestTermsAfterAFullStop(t *testing.T) {
 				t.Errorf("in term %d others are said to be in %d, want %d", step.term, got, step.want)
 			}
 		}
-		c.led()
+		c.recordLeaderContact()
 		if got := ask(8); got != 0 {
 			t.Errorf("after a leader has died the term is %d", got)
 		}
-		<-time.After(coldAfter)
+		<-time.After(coldStartAfter)
 		if got := ask(8); got == 0 {
 			t.Error("others may have been led for a minute")
 		}

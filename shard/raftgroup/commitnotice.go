@@ -42,10 +42,10 @@ type logProgress struct {
 
 // noticeTarget is what a follower is known to have received.
 type noticeTarget struct {
-	matched     acknowledged // The last entry that it acknowledged, and the leader's term at that time.
-	matchedTerm uint64       // The term of that entry.
-	commitIndex uint64       // The highest commit index that it acknowledged.
-	timer       *time.Timer  // Calls notify. It is nil until the first notice is needed.
+	matched     ackPosition // The last entry that it acknowledged, and the leader's term at that time.
+	matchedTerm uint64      // The term of that entry.
+	commitIndex uint64      // The highest commit index that it acknowledged.
+	timer       *time.Timer // Calls notify. It is nil until the first notice is needed.
 }
 
 // recordAck records that a follower accepted a request. It schedules a notice if the follower now has entries that it
@@ -59,7 +59,7 @@ func (n *commitNotifier) recordAck(id raft.ServerID, req *raft.AppendEntriesRequ
 	if index == 0 {
 		return // A heartbeat proves nothing about the follower's log.
 	}
-	matched := acknowledged{term: req.Term, index: index}
+	matched := ackPosition{term: req.Term, index: index}
 
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -16,23 +16,23 @@ import (
 // idle group sends no notices.
 func TestCommitNoticeCounts(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		servers := openServers(t, "a.00000000", "b.00000000", "c.00000000")
-		leader, _ := leaderOf(t, servers)
+		servers := startReplicas(t, "a.00000000", "b.00000000", "c.00000000")
+		leader, _ := waitForLeader(t, servers)
 		<-time.After(time.Second)
 		synctest.Wait()
 		var notices atomic.Int64
-		notifier := leader.trans.notifier
+		notifier := leader.transport.notifier
 		notifier.mu.Lock()
 		notifier.send = func(id raft.ServerID, notice *raft.AppendEntriesRequest) {
 			notices.Add(1)
-			leader.trans.sendNotice(id, notice)
+			leader.transport.sendNotice(id, notice)
 		}
 		notifier.mu.Unlock()
 
 		var revision uint64
 		for range 50 {
 			<-time.After(commitNoticeDelay / 2)
-			revision = put(t, leader)
+			revision = commitNextRecord(t, leader)
 		}
 		if got := notices.Load(); got != 0 {
 			t.Errorf("expected no notices while entries follow each other closely, got %d", got)

@@ -34,21 +34,21 @@ import (
 type Group struct {
 	Raft *raft.Raft // set by Start
 
-	cfg       Config
-	raftLog   *raftLog
-	store     *wal.Log
-	snapshots *snapshots.Store
-	history   *history
-	trans     *transport
-	barriers  *barriers
-	leader    leader
-	hasState  bool         // something was on disk when it was opened
-	began     acknowledged // what that was
+	cfg             Config
+	logAdapter      *logAdapter
+	store           *wal.Log
+	snapshots       *snapshots.Store
+	logTracker      *logTracker
+	transport       *transport
+	barriers        *barrierBatcher
+	leader          leaderTracker
+	hasState        bool        // something was on disk when it was opened
+	initialPosition ackPosition // what that was
 }
 
 // Open opens what this node has of a shard on disk. Nothing is changed when that is damaged.
 func Open(cfg Config) (g *Group, err error) {
-	g = &Group{cfg: cfg, raftLog: newRaftLog(cfg.Log), store: cfg.Journal.Log(int(cfg.Shard))}
+	g = &Group{cfg: cfg, logAdapter: newLogAdapter(cfg.Log), store: cfg.Journal.Log(int(cfg.Shard))}
 	return g, cfg.Journal.Try(g.open)
 }
 
@@ -57,16 +57,16 @@ func (g *Group) open() (err error) {
 		return err
 	}
 	if g.snapshots, err = snapshots.Open(snapshots.Config{
-		Dir: g.cfg.Dir, Log: g.store, Logger: g.cfg.Log, Fatal: g.cfg.Fatal, Written: g.cfg.Metrics.written(g.cfg.Shard),
+		Dir: g.cfg.Dir, Log: g.store, Logger: g.cfg.Log, Fatal: g.cfg.Fatal, Written: g.cfg.Metrics.snapshotObserver(g.cfg.Shard),
 	}); err != nil {
 		return err
 	}
-	if g.history, err = newHistory(g.cfg.Self, g.store, g.snapshots, g.cfg.Fatal); err != nil {
+	if g.logTracker, err = newLogTracker(g.cfg.Self, g.store, g.snapshots, g.cfg.Fatal); err != nil {
 		return err
 	}
-	g.store.Protect(g.cfg.Dir, g.history.settled)
-	g.store.Early(g.history.mayStoreEarly)
-	g.began = g.history.onDisk()
+	g.store.Protect(g.cfg.Dir, g.logTracker.protectedIndexes)
+	g.store.Early(g.logTracker.canDeferSync)
+	g.initialPosition = g.logTracker.positionOnDisk()
 	g.hasState, err = raft.HasExistingState(g.store, g.store.Votes(), g.snapshots)
 	return err
 }
@@ -101,28 +101,28 @@ func (g *Group) Bootstrap(servers []string) error {
 }
 
 // raftConfig is Raft's configuration in this group.
-func (g *Group) raftConfig(notices chan<- bool) *raft.Config {
+func (g *Group) raftConfig(notifications chan<- bool) *raft.Config {
 	conf := g.cfg.Raft
-	conf.LocalID, conf.Logger, conf.NotifyCh = g.cfg.Self, g.raftLog.logger(), notices
+	conf.LocalID, conf.Logger, conf.NotifyCh = g.cfg.Self, g.logAdapter.logger(), notifications
 	return &conf
 }
 
 // Start joins the group with a state machine. Raft tells notices when it begins and ends to lead,
 // and waits until they are read.
-func (g *Group) Start(fsm *raftfsm.FSM, notices chan<- bool) error {
-	g.history.terms = fsm.Terms
-	in := newGate(g.history, g.cfg.Log)
+func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
+	g.logTracker.terms = fsm.Terms
+	filter := newRPCFilter(g.logTracker, g.cfg.Log)
 	if g.store.Votes().Withheld() || g.hasState {
-		in.votes = new(voteFilter)
+		filter.votes = new(voteFilter)
 	}
 	if !g.hasState {
-		in.cold.led() // there was no term before
+		filter.coldStart.recordLeaderContact() // there was no term before
 	}
-	g.trans = newTransport(&g.cfg, in, g.history.leaderProgress)
+	g.transport = newTransport(&g.cfg, filter, g.logTracker.leaderProgress)
 	return g.cfg.Journal.Try(func() (err error) {
-		if g.Raft, err = raft.NewRaft(g.raftConfig(notices), strictFSM{fsm, g}, g.store, g.store.Votes(), g.snapshots, g.trans); err == nil {
-			g.history.raft.Store(g.Raft)
-			g.barriers = newBarriers(g.Raft)
+		if g.Raft, err = raft.NewRaft(g.raftConfig(notifications), strictFSM{fsm, g}, g.store, g.store.Votes(), g.snapshots, g.transport); err == nil {
+			g.logTracker.raft.Store(g.Raft)
+			g.barriers = newBarrierBatcher(g.Raft)
 		}
 		return err
 	})
@@ -151,18 +151,18 @@ func (f strictFSM) Restore(content io.ReadCloser) error {
 func (g *Group) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(g.trans.Run) // until Stop
+	running.Go(g.transport.Run) // until Stop
 	running.Go(func() {
-		(&rebuild{cfg: &g.cfg, votes: g.trans.gate.votes, history: g.history, began: g.began}).run(ctx)
+		(&rebuilder{cfg: &g.cfg, votes: g.transport.filter.votes, logTracker: g.logTracker, initialPosition: g.initialPosition}).run(ctx)
 	})
-	g.leader.follow(ctx, g.Raft)
+	g.leader.watch(ctx, g.Raft)
 }
 
 // Stop ends what Raft's shutdown would wait for.
 func (g *Group) Stop(ctx context.Context) {
-	g.raftLog.quiet.Store(true)
-	if g.trans != nil {
-		_ = g.trans.Close() // first, so that no RPC is waited for
+	g.logAdapter.quiet.Store(true)
+	if g.transport != nil {
+		_ = g.transport.Close() // first, so that no RPC is waited for
 	}
 	if g.barriers != nil {
 		g.barriers.close(ctx)

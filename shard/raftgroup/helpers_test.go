@@ -27,7 +27,7 @@ import (
 	"stockade/shard/transport/raftnet"
 )
 
-var testCluster = strings.Repeat("a1", 16)
+var testClusterID = strings.Repeat("a1", 16)
 
 // testLogger writes to the test's log, if the test is verbose.
 func testLogger() *slog.Logger {
@@ -37,7 +37,7 @@ func testLogger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-func check(t testing.TB, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -58,9 +58,9 @@ func eventually(t testing.TB, what string, f func() bool) {
 func openNet(t *testing.T, n *memnet.Network, name string) *raftnet.Net {
 	t.Helper()
 	l, err := n.Host(name).Listen(name)
-	check(t, err)
+	must(t, err)
 	e := peernet.New(peernet.Config{
-		Cluster: testCluster, Self: name, Format: newest, Newest: format.Newest, Log: testLogger(),
+		Cluster: testClusterID, Self: name, Format: newestFormat, Newest: format.Newest, Log: testLogger(),
 		Dial: func(ctx context.Context, to string) (net.Conn, error) { return n.Host(name).Dial(ctx, to, to) },
 	})
 	var done sync.WaitGroup
@@ -86,22 +86,22 @@ func openNet(t *testing.T, n *memnet.Network, name string) *raftnet.Net {
 	return raftnet.New(e, raftnet.Config{Self: raft.ServerID(name), Shards: 1, Timeout: 10 * time.Second, HeartbeatDelay: 50 * time.Millisecond, Log: testLogger()})
 }
 
-func newest() format.Version { return format.Newest }
+func newestFormat() format.Version { return format.Newest }
 
-// server is a replica on a node that has no other. It keeps a record and no stock.
-type server struct {
+// testReplica is a replica on a node that has no other. It keeps a record and no stock.
+type testReplica struct {
 	*Group
 	fsm   *raftfsm.FSM
 	disk  *simdisk.Disk
 	fatal chan error
 }
 
-// openServers starts the replicas of a new group, until the test ends.
-func openServers(t *testing.T, names ...string) (all []*server) {
+// startReplicas starts the replicas of a new group, until the test ends.
+func startReplicas(t *testing.T, names ...string) (all []*testReplica) {
 	t.Helper()
 	n := memnet.New()
 	for _, name := range names {
-		s := &server{disk: simdisk.New(1, func() time.Duration { return 0 }), fatal: make(chan error, 1)}
+		s := &testReplica{disk: simdisk.New(1, func() time.Duration { return 0 }), fatal: make(chan error, 1)}
 		fail := func(err error) {
 			select {
 			case s.fatal <- err:
@@ -110,23 +110,23 @@ func openServers(t *testing.T, names ...string) (all []*server) {
 		}
 		dir := t.TempDir()
 		log, err := wal.Open(wal.Config{Dir: filepath.Join(dir, "journal"), Shards: 1, SegmentSize: 1 << 20, Recent: 64, Deadline: time.Hour, Files: s.disk, Fatal: fail})
-		check(t, err)
+		must(t, err)
 		t.Cleanup(func() { _ = log.Close() })
 		s.fsm, err = raftfsm.NewFSM(raftfsm.FSMConfig{
-			ClusterID: testCluster, Allocator: ledger.Config{Shards: 1, Retention: allocator.DefaultRetention, ExpiryPerStamp: 1024},
-			Format: newest, Newest: format.Newest, Clock: raftfsm.NewLogClock(simtime.Clock{}), Metrics: raftfsm.NewMetrics(nil, 0), Fatal: fail,
+			ClusterID: testClusterID, Allocator: ledger.Config{Shards: 1, Retention: allocator.DefaultRetention, ExpiryPerStamp: 1024},
+			Format: newestFormat, Newest: format.Newest, Clock: raftfsm.NewLogClock(simtime.Clock{}), Metrics: raftfsm.NewMetrics(nil, 0), Fatal: fail,
 		})
-		check(t, err)
+		must(t, err)
 		s.Group, err = Open(Config{
 			Self: raft.ServerID(name), Dir: filepath.Join(dir, "replica"), Journal: log, Net: openNet(t, n, name), Raft: testConfig(),
 			Before: func(context.Context) []shardrpc.Status { return nil }, Wall: time.Now, Metrics: NewMetrics(nil), Fatal: fail, Log: testLogger(),
 		})
-		check(t, err)
-		check(t, s.Bootstrap(names))
+		must(t, err)
+		must(t, s.Bootstrap(names))
 		all = append(all, s)
 	}
 	for _, s := range all {
-		check(t, s.Start(s.fsm, nil))
+		must(t, s.Start(s.fsm, nil))
 		ctx, cancel := context.WithCancel(context.Background())
 		var running sync.WaitGroup
 		running.Go(func() { s.Run(ctx) })
@@ -147,8 +147,8 @@ func testConfig() raft.Config {
 	return *conf
 }
 
-// leaderOf waits until a server leads and has applied what was before, and gives another one too.
-func leaderOf(t *testing.T, all []*server) (leader, other *server) {
+// waitForLeader waits until a server leads and has applied what was before, and gives another one too.
+func waitForLeader(t *testing.T, all []*testReplica) (leader, other *testReplica) {
 	t.Helper()
 	eventually(t, "there is a leader", func() bool {
 		for _, s := range all {
@@ -163,16 +163,16 @@ func leaderOf(t *testing.T, all []*server) (leader, other *server) {
 	return leader, other
 }
 
-// put has the group agree on the next record.
-func put(t *testing.T, leader *server) (revision uint64) {
+// commitNextRecord has the group agree on the next record.
+func commitNextRecord(t *testing.T, leader *testReplica) (revision uint64) {
 	t.Helper()
 	revision = leader.fsm.Record().Revision + 1
-	check(t, raftfsm.SetRecord(leader.Raft, format.Newest, raftfsm.Record{Revision: revision}))
+	must(t, raftfsm.SetRecord(leader.Raft, format.Newest, raftfsm.Record{Revision: revision}))
 	return revision
 }
 
-// hang has a server's disk not answer until the returned function is called.
-func hang(s *server) (release func()) {
+// stallDisk has a server's disk not answer until the returned function is called.
+func stallDisk(s *testReplica) (release func()) {
 	s.disk.Stall(true)
 	return sync.OnceFunc(func() { s.disk.Stall(false) })
 }

@@ -11,20 +11,20 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// leader is who leads by the knowledge of this replica, and since when.
-type leader struct {
+// leaderTracker is who leads by the knowledge of this replica, and since when.
+type leaderTracker struct {
 	mu    sync.Mutex
 	node  shardrpc.NodeID // empty: none is known
 	since time.Time
 }
 
-func (l *leader) get() (shardrpc.NodeID, time.Time) {
+func (l *leaderTracker) get() (shardrpc.NodeID, time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.node, l.since
 }
 
-func (l *leader) set(node shardrpc.NodeID, now time.Time) {
+func (l *leaderTracker) set(node shardrpc.NodeID, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.since.IsZero() || l.node != node {
@@ -32,8 +32,8 @@ func (l *leader) set(node shardrpc.NodeID, now time.Time) {
 	}
 }
 
-// follow notes who leads until ctx ends.
-func (l *leader) follow(ctx context.Context, r *raft.Raft) {
+// watch notes who leads until ctx ends.
+func (l *leaderTracker) watch(ctx context.Context, r *raft.Raft) {
 	changes := make(chan raft.Observation, 1) // one that finds no room is made up for by the one that is there
 	observer := raft.NewObserver(changes, false, func(o *raft.Observation) bool {
 		_, ok := o.Data.(raft.LeaderObservation)

@@ -11,12 +11,12 @@ import (
 
 // Metrics are the series of all groups of a node.
 type Metrics struct {
-	elections *prometheus.CounterVec // by shard
-	snapshots *prometheus.CounterVec // by shard
-	bytes     *prometheus.GaugeVec   // by shard
-	taken     *prometheus.GaugeVec   // by shard
-	sent      *prometheus.CounterVec // by shard, peer
-	alarms    *prometheus.CounterVec // by shard, peer, why
+	elections     *prometheus.CounterVec // by shard
+	snapshots     *prometheus.CounterVec // by shard
+	snapshotBytes *prometheus.GaugeVec   // by shard
+	snapshotTime  *prometheus.GaugeVec   // by shard
+	snapshotsSent *prometheus.CounterVec // by shard, peer
+	alarms        *prometheus.CounterVec // by shard, peer, why
 }
 
 // NewMetrics makes the series and registers them with r, which may be nil.
@@ -31,15 +31,15 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Name: "stockade_snapshots_written_total",
 			Help: "Snapshots written by this node, including snapshots received from the leader.",
 		}, byShard),
-		bytes: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		snapshotBytes: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "stockade_snapshot_size_bytes",
 			Help: "Size of the last snapshot that this node created or received.",
 		}, byShard),
-		taken: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		snapshotTime: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "stockade_snapshot_timestamp_seconds",
 			Help: "Time of the last snapshot that this node created or received, as a Unix timestamp. 0 if there has been none since the process started.",
 		}, byShard),
-		sent: prometheus.NewCounterVec(prometheus.CounterOpts{
+		snapshotsSent: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_snapshots_sent_total",
 			Help: "Snapshots sent to a follower that was too far behind to catch up from the log. A snapshot counts even if the follower turns out not to need it.",
 		}, []string{"shard", "peer"}),
@@ -49,7 +49,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}, []string{"shard", "peer", "why"}),
 	}
 	if r != nil {
-		r.MustRegister(m.elections, m.snapshots, m.bytes, m.taken, m.sent, m.alarms)
+		r.MustRegister(m.elections, m.snapshots, m.snapshotBytes, m.snapshotTime, m.snapshotsSent, m.alarms)
 	}
 	return m
 }
@@ -71,15 +71,15 @@ func (m *Metrics) NoAlarms(shard allocator.ShardID, hosts []string, self shardrp
 	}
 }
 
-// alarm counts an alarm about a follower.
-func (m *Metrics) alarm(shard allocator.ShardID, follower shardrpc.NodeID, why string) {
+// countAlarm counts an alarm about a follower.
+func (m *Metrics) countAlarm(shard allocator.ShardID, follower shardrpc.NodeID, why string) {
 	m.alarms.WithLabelValues(shardLabel(shard), string(follower), why).Inc()
 }
 
-// written notes the size of each snapshot of a shard that is durable.
-func (m *Metrics) written(shard allocator.ShardID) func(bytes int64) {
+// snapshotObserver notes the size of each snapshot of a shard that is durable.
+func (m *Metrics) snapshotObserver(shard allocator.ShardID) func(bytes int64) {
 	l := shardLabel(shard)
-	written, size, taken := m.snapshots.WithLabelValues(l), m.bytes.WithLabelValues(l), m.taken.WithLabelValues(l)
+	written, size, taken := m.snapshots.WithLabelValues(l), m.snapshotBytes.WithLabelValues(l), m.snapshotTime.WithLabelValues(l)
 	return func(bytes int64) {
 		written.Inc()
 		taken.SetToCurrentTime()

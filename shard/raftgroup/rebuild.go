@@ -23,96 +23,96 @@ import (
 // is closed in practice by waiting for a leader that has committed. A new replica under a new
 // name, added by a change of the group, would have no such gap.
 
-// rebuildPoll is how often the progress is looked at.
-const rebuildPoll = 200 * time.Millisecond
+// rebuildPollInterval is how often the progress is looked at.
+const rebuildPollInterval = 200 * time.Millisecond
 
 var errVotesWithheld = errors.New("this replica is being rebuilt and cannot vote yet")
 
 // A rebuild lets a replica vote whose votes are withheld when it starts.
-type rebuild struct {
-	cfg     *Config
-	votes   *voteFilter
-	history *history
-	began   acknowledged // what it had on its disk
+type rebuilder struct {
+	cfg             *Config
+	votes           *voteFilter
+	logTracker      *logTracker
+	initialPosition ackPosition // what it had on its disk
 }
 
 // run returns when the replica votes, or when ctx ends.
-func (r *rebuild) run(ctx context.Context) {
-	own := r.history.store.Votes()
+func (r *rebuilder) run(ctx context.Context) {
+	storedVotes := r.logTracker.store.Votes()
 	switch {
 	case r.votes == nil:
 		return
-	case own.Withheld():
+	case storedVotes.Withheld():
 		r.cfg.Log.Warn("replica log is empty; rebuilding from the other replicas, and not voting until caught up")
 	default:
-		had, knows := lost(r.began, r.cfg.Self, r.cfg.Shard, r.cfg.Before(ctx))
-		if had == (acknowledged{}) {
-			r.votes.open.Store(true)
+		acked, witness := findLostAck(r.initialPosition, r.cfg.Self, r.cfg.Shard, r.cfg.Before(ctx))
+		if acked == (ackPosition{}) {
+			r.votes.votingEnabled.Store(true)
 			return
 		}
 		r.cfg.Log.Error("replica is missing entries that it had acknowledged: the disk lost writes or was restored from an older copy. Rebuilding from the "+
 			"other replicas. Never start a node from a copy of its data directory; use stockade cluster replace (see docs/operations/recovery.md#stale-disks)",
-			"known_to", knows, "had", had.index, "has", r.began.index)
-		r.votes.allow(had)
+			"known_to", witness, "had", acked.index, "has", r.initialPosition.index)
+		r.votes.setMinCandidate(acked)
 	}
-	ticker := time.NewTicker(rebuildPoll)
+	ticker := time.NewTicker(rebuildPollInterval)
 	defer ticker.Stop()
-	for !r.history.has(r.votes.leaderCommit()) {
+	for !r.logTracker.hasCaughtUp(r.votes.leaderCommit()) {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
 			return
 		}
 	}
-	if own.Withheld() {
-		own.Withhold(false)
+	if storedVotes.Withheld() {
+		storedVotes.Withhold(false)
 	}
-	r.votes.open.Store(true)
+	r.votes.votingEnabled.Store(true)
 	r.cfg.Log.Info("replica rebuilt; voting resumed")
 }
 
 // voteFilter refuses to vote until it is opened; nil: it is open. It notes what the leader calls
 // committed.
 type voteFilter struct {
-	open atomic.Bool
+	votingEnabled atomic.Bool
 
-	mu     sync.Mutex
-	term   uint64
-	commit uint64
-	least  acknowledged // who has this much may be elected; zero: nobody
+	mu           sync.Mutex
+	term         uint64
+	commit       uint64
+	minCandidate ackPosition // who has this much may be elected; zero: nobody
 }
 
-// withheld reports whether the replica does not vote yet.
-func (v *voteFilter) withheld() bool { return v != nil && !v.open.Load() }
+// isWithheld reports whether the replica does not vote yet.
+func (v *voteFilter) isWithheld() bool { return v != nil && !v.votingEnabled.Load() }
 
-// allow lets the replica vote for those who have what it has had.
-func (v *voteFilter) allow(least acknowledged) {
+// setMinCandidate lets the replica vote for those who have what it has had.
+func (v *voteFilter) setMinCandidate(position ackPosition) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.least = least
+	v.minCandidate = position
 }
 
-func (v *voteFilter) allows(candidate acknowledged) bool {
+func (v *voteFilter) allowsCandidate(candidate ackPosition) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.least != acknowledged{} && !v.least.after(candidate)
+	return v.minCandidate != ackPosition{} && !v.minCandidate.after(candidate)
 }
 
-// refuses reports whether it has answered a request for a vote, with a refusal. From other requests it notes the
+// intercept reports whether it has answered a request for a vote, with a refusal. From other requests it notes the
 // leader's progress.
-func (v *voteFilter) refuses(rpc *raft.RPC) bool {
-	if !v.withheld() {
+func (v *voteFilter) intercept(rpc *raft.RPC) bool {
+	if !v.isWithheld() {
 		return false
 	}
 	switch req := rpc.Command.(type) {
 	case *raft.RequestVoteRequest:
-		if v.allows(acknowledged{req.LastLogTerm, req.LastLogIndex}) {
+		if v.allowsCandidate(ackPosition{req.LastLogTerm, req.LastLogIndex}) {
 			return false
 		}
 		rpc.Respond(&raft.RequestVoteResponse{}, errVotesWithheld)
 		return true
 	case *raft.RequestPreVoteRequest:
-		if v.allows(acknowledged{req.LastLogTerm, req.LastLogIndex}) {
+		if v.allowsCandidate(ackPosition{req.LastLogTerm, req.LastLogIndex}) {
 			return false
 		}
 		rpc.Respond(&raft.RequestPreVoteResponse{}, errVotesWithheld)
@@ -121,12 +121,12 @@ func (v *voteFilter) refuses(rpc *raft.RPC) bool {
 		rpc.Respond(&raft.TimeoutNowResponse{}, errVotesWithheld)
 		return true
 	case *raft.AppendEntriesRequest:
-		v.note(req.Term, req.LeaderCommitIndex)
+		v.recordLeaderCommit(req.Term, req.LeaderCommitIndex)
 	}
 	return false
 }
 
-func (v *voteFilter) note(term, commit uint64) {
+func (v *voteFilter) recordLeaderCommit(term, commit uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if term > v.term {

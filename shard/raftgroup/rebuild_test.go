@@ -10,7 +10,7 @@ import (
 // has, acknowledged as it is, would be overwritten. (Tried with three real nodes:
 // 3,000 acknowledged entries were gone.)
 func TestHalfRebuiltReplicaDoesNotStandForElection(t *testing.T) {
-	rebuilt := &transport{gate: &gate{votes: new(voteFilter)}}
+	rebuilt := &transport{filter: &rpcFilter{votes: new(voteFilter)}}
 	if err := rebuilt.RequestVote("", "", nil, nil); !errors.Is(err, errVotesWithheld) {
 		t.Errorf("it asks for votes: %v", err)
 	}

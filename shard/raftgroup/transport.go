@@ -17,19 +17,19 @@ import (
 // asks for no votes while the replica is rebuilt.
 type transport struct {
 	*raftnet.Transport
-	gate      *gate
-	followers *followers
+	filter    *rpcFilter
+	followers *followerTracker
 	notifier  *commitNotifier
 	log       *slog.Logger
 	shard     allocator.ShardID
-	wall      func() time.Time
+	wallClock func() time.Time
 	metrics   *Metrics
 }
 
-func newTransport(cfg *Config, in *gate, progress func() (logProgress, bool)) *transport {
+func newTransport(cfg *Config, filter *rpcFilter, progress func() (logProgress, bool)) *transport {
 	t := &transport{
-		Transport: cfg.Net.Transport(uint16(cfg.Shard), in.out, in), gate: in, followers: newFollowers(),
-		log: cfg.Log, shard: cfg.Shard, wall: cfg.Wall, metrics: cfg.Metrics,
+		Transport: cfg.Net.Transport(uint16(cfg.Shard), filter.out, filter), filter: filter, followers: newFollowerTracker(),
+		log: cfg.Log, shard: cfg.Shard, wallClock: cfg.Wall, metrics: cfg.Metrics,
 	}
 	t.notifier = &commitNotifier{progress: progress, send: t.sendNotice, followers: map[raft.ServerID]*noticeTarget{}}
 	return t
@@ -42,58 +42,58 @@ func (t *transport) sendNotice(id raft.ServerID, notice *raft.AppendEntriesReque
 
 // AppendEntries implements raft.Transport.
 func (t *transport) AppendEntries(id raft.ServerID, a raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if err := t.inTerm(req.Term); err != nil {
+	if err := t.checkTerm(req.Term); err != nil {
 		return err
 	}
 	err := t.Transport.AppendEntries(id, a, req, resp)
 	if err != nil || !resp.Success {
 		return err
 	}
-	t.gate.cold.led()
+	t.filter.coldStart.recordLeaderContact()
 	// Raft has counted this node among the replicas that have the entries since it appended them; see
-	// history.mayStoreEarly.
+	// logTracker.canDeferSync.
 	if len(req.Entries) > 0 {
-		if err := t.gate.past.synced(); err != nil {
+		if err := t.filter.state.waitSynced(); err != nil {
 			return err
 		}
 	}
-	has := acknowledged{req.Term, req.PrevLogEntry + uint64(len(req.Entries))}
-	t.gate.had.note(id, has)
-	t.followers.answered(id, time.Now(), has)
+	ack := ackPosition{req.Term, req.PrevLogEntry + uint64(len(req.Entries))}
+	t.filter.peerAcks.record(id, ack)
+	t.followers.recordAck(id, time.Now(), ack)
 	t.notifier.recordAck(id, req)
 	return nil
 }
 
-var errTermOver = errors.New("no longer leader in this term")
+var errStaleTerm = errors.New("no longer leader in this term")
 
-// inTerm refuses requests of a term that is over. Raft's goroutines that replicate outlive the
+// checkTerm refuses requests of a term that is over. Raft's goroutines that replicate outlive the
 // leadership by a while, and read a log that the next leader is changing. A request with one
 // entry from before the change and one from after it would have a follower that has not heard
 // of that leader take what was never committed (hashicorp/raft pull 119). The term is set
 // before the log is changed, and looked at after it was read.
-func (t *transport) inTerm(term uint64) error {
-	if t.gate.past.term() != term {
-		return errTermOver
+func (t *transport) checkTerm(term uint64) error {
+	if t.filter.state.currentTerm() != term {
+		return errStaleTerm
 	}
 	return nil
 }
 
 // InstallSnapshot implements raft.Transport.
 func (t *transport) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	if err := t.inTerm(req.Term); err != nil {
+	if err := t.checkTerm(req.Term); err != nil {
 		return err
 	}
 	err := t.Transport.InstallSnapshot(id, a, req, resp, data)
 	if err != nil || !resp.Success {
 		return err // only what was taken counts: Raft also sends to a follower that is gone
 	}
-	t.followers.answered(id, time.Now(), acknowledged{req.Term, req.LastLogIndex})
+	t.followers.recordAck(id, time.Now(), ackPosition{req.Term, req.LastLogIndex})
 	peer := clusterconfig.NodeOf(id)
-	t.metrics.sent.WithLabelValues(shardLabel(t.shard), string(peer)).Inc()
-	if t.followers.installed(id, time.Now()) {
-		t.metrics.alarm(t.shard, peer, alarmSnapshots)
+	t.metrics.snapshotsSent.WithLabelValues(shardLabel(t.shard), string(peer)).Inc()
+	if t.followers.recordSnapshotInstall(id, time.Now()) {
+		t.metrics.countAlarm(t.shard, peer, alarmSnapshots)
 		t.log.Error("follower repeatedly needs snapshots; check whether it is slow or often "+
-			"disconnected. If it is neither, move its replica directory away and restart its node", "peer", peer, "snapshots", loopInstalls, "within", loopSpan)
+			"disconnected. If it is neither, move its replica directory away and restart its node", "peer", peer, "snapshots", snapshotAlarmCount, "within", snapshotAlarmWindow)
 	}
 	return nil
 }
@@ -101,10 +101,10 @@ func (t *transport) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, req 
 // RequestVote implements raft.Transport. A replica that must not vote must not stand for
 // election either: others that lack the same entries could elect it.
 func (t *transport) RequestVote(id raft.ServerID, a raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if t.gate.votes.withheld() {
+	if t.filter.votes.isWithheld() {
 		return errVotesWithheld
 	}
-	if t.gate.cold.refuses(req, resp, t.wall()) {
+	if t.filter.coldStart.interceptVoteRequest(req, resp, t.wallClock()) {
 		return nil
 	}
 	return t.Transport.RequestVote(id, a, req, resp)
@@ -112,7 +112,7 @@ func (t *transport) RequestVote(id raft.ServerID, a raft.ServerAddress, req *raf
 
 // RequestPreVote implements raft.WithPreVote, for the same reason.
 func (t *transport) RequestPreVote(id raft.ServerID, a raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if t.gate.votes.withheld() {
+	if t.filter.votes.isWithheld() {
 		return errVotesWithheld
 	}
 	return t.Transport.RequestPreVote(id, a, req, resp)

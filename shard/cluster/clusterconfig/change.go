@@ -19,18 +19,18 @@ type Op string
 
 // The changes. Each may be repeated: what is so already stays as it is.
 const (
-	Join       Op = "join"    // the member of the change becomes one, or is one and says in which zone it is now
-	Drain      Op = "drain"   // a node leads no shards any more
-	Undrain    Op = "undrain" // it leads again; also takes back Replace
-	Remove     Op = "remove"  // a node gives its replicas to others, and then leaves
-	Replace    Op = "replace" // a node has lost its data: an empty one of its name may take its place
-	Handoff    Op = "handoff" // another replica leads a shard
-	forget     Op = "forget"  // a node that was removed has no replicas any more
-	NewSecret  Op = "secret"  // the hash secret is that of a backup, and the same shards are in use
-	Upgrade    Op = "upgrade" // a newer format is used, which all nodes know
-	Split      Op = "split"   // all shards sell
-	SetSales   Op = "sales"   // all sales are stopped, or resumed
-	SetReturns Op = "returns" // units can be returned for another time, whatever the nodes' settings say
+	Join            Op = "join"    // the member of the change becomes one, or is one and says in which zone it is now
+	Drain           Op = "drain"   // a node leads no shards any more
+	Undrain         Op = "undrain" // it leads again; also takes back Replace
+	Remove          Op = "remove"  // a node gives its replicas to others, and then leaves
+	Replace         Op = "replace" // a node has lost its data: an empty one of its name may take its place
+	Handoff         Op = "handoff" // another replica leads a shard
+	opFinishRemoval Op = "forget"  // a node that was removed has no replicas any more
+	NewSecret       Op = "secret"  // the hash secret is that of a backup, and the same shards are in use
+	Upgrade         Op = "upgrade" // a newer format is used, which all nodes know
+	Split           Op = "split"   // all shards sell
+	SetSales        Op = "sales"   // all sales are stopped, or resumed
+	SetReturns      Op = "returns" // units can be returned for another time, whatever the nodes' settings say
 
 	NewToken    Op = "new-token"    // there is a further token; another one of its name is in the way
 	SetToken    Op = "set-token"    // a token is as the change has it; without a hash it keeps its secret
@@ -59,7 +59,7 @@ type Change struct {
 }
 
 // Forget is the last change of a node that was removed.
-func Forget(id shardrpc.NodeID) Change { return Change{Op: forget, Node: id} }
+func Forget(id shardrpc.NodeID) Change { return Change{Op: opFinishRemoval, Node: id} }
 
 // Rekey has keys, buyers and ids hashed with another secret, and so many shards in use or split, as in a backup.
 func Rekey(secret [hashSecretBytes]byte, inUse int, split bool) Change {
@@ -85,79 +85,79 @@ func Refuse(format string, args ...any) error {
 
 // Changed gives the cluster after a change: the same one if there is nothing to change. The error is
 // a RefusedError.
-func (c *Cluster) Changed(by Change) (*Cluster, error) {
-	next, err := c.apply(by)
+func (c *Cluster) Changed(change Change) (*Cluster, error) {
+	next, err := c.apply(change)
 	if err != nil || c.Format < format.Rules {
 		return next, err
 	}
-	return c.guardRequest(by, next)
+	return c.guardRequest(change, next)
 }
 
 // apply returns the cluster after a change, regardless of the change's idempotency key and precondition.
-func (c *Cluster) apply(by Change) (*Cluster, error) {
-	switch by.Op {
+func (c *Cluster) apply(change Change) (*Cluster, error) {
+	switch change.Op {
 	case Join:
-		return c.joined(by.Member)
+		return c.withJoinedMember(change.Member)
 	case Handoff:
-		return c.ledBy(by.Shard, by.Node)
+		return c.withPreferredLeader(change.Shard, change.Node)
 	case NewSecret:
-		return c.rekeyed(by), nil
+		return c.withHashSecret(change), nil
 	case Upgrade:
-		return c.upgraded(by.Format), nil
+		return c.withFormat(change.Format), nil
 	case Split:
-		return c.split()
+		return c.withAllShardsActive()
 	case SetSales:
-		return c.selling(by), nil
+		return c.withSalesState(change), nil
 	case SetReturns:
-		return c.returning(by.Returns)
+		return c.withReturnWindow(change.Returns)
 	case NewToken, SetToken, RevokeToken:
-		return c.tokenChanged(by.Op, by.Token)
+		return c.withTokenChange(change.Op, change.Token)
 	}
-	m, ok := c.Member(by.Node)
+	m, ok := c.Member(change.Node)
 	if !ok {
-		return nil, &RefusedError{Unknown: true, Reason: fmt.Sprintf("node %q is not in the cluster (members: %s)", by.Node, nameList(c.Members))}
+		return nil, &RefusedError{Unknown: true, Reason: fmt.Sprintf("node %q is not in the cluster (members: %s)", change.Node, joinMemberNames(c.Members))}
 	}
-	if m.State == Leaving && by.Op != Remove && by.Op != forget {
+	if m.State == Leaving && change.Op != Remove && change.Op != opFinishRemoval {
 		return nil, Refuse("node %s is being removed", m.ID)
 	}
-	switch by.Op {
+	switch change.Op {
 	case Drain:
-		return c.drained(m)
+		return c.withDrainedMember(m)
 	case Undrain:
-		return c.inState(m, Serving), nil
+		return c.withMemberState(m, Serving), nil
 	case Replace:
-		return c.inState(m, Lost), nil
+		return c.withMemberState(m, Lost), nil
 	case Remove:
-		return c.planned(c.inState(m, Leaving))
-	case forget:
-		return c.without(m)
+		return c.replan(c.withMemberState(m, Leaving))
+	case opFinishRemoval:
+		return c.withoutMember(m)
 	}
-	return nil, Refuse("this version does not support the cluster change %q", by.Op)
+	return nil, Refuse("this version does not support the cluster change %q", change.Op)
 }
 
-// next is the cluster with other members, sorted by id.
-func (c *Cluster) next(members []Member) *Cluster {
+// nextRevision is the cluster with other members, sorted by id.
+func (c *Cluster) nextRevision(members []Member) *Cluster {
 	next := *c
 	next.Revision++
 	next.Members = members
 	return &next
 }
 
-func (c *Cluster) rekeyed(by Change) *Cluster {
-	inUse := cmp.Or(by.inUse, c.Shards)
-	if by.secret == "" || by.secret == c.HashSecret && inUse == c.Used() && by.split == c.Split { // it is not sent: another process can't change it
+func (c *Cluster) withHashSecret(change Change) *Cluster {
+	inUse := cmp.Or(change.inUse, c.Shards)
+	if change.secret == "" || change.secret == c.HashSecret && inUse == c.Used() && change.split == c.Split { // it is not sent: another process can't change it
 		return c
 	}
-	next := c.next(c.Members)
-	next.HashSecret, next.Split = by.secret, by.split
+	next := c.nextRevision(c.Members)
+	next.HashSecret, next.Split = change.secret, change.split
 	if inUse != c.Used() {
 		next.InUse, next.Founded = inUse, c.UsedFirst()
 	}
 	return next
 }
 
-// split has all shards sell, once and for ever.
-func (c *Cluster) split() (*Cluster, error) {
+// withAllShardsActive has all shards sell, once and for ever.
+func (c *Cluster) withAllShardsActive() (*Cluster, error) {
 	switch {
 	case c.Split:
 		return c, nil
@@ -166,7 +166,7 @@ func (c *Cluster) split() (*Cluster, error) {
 	case c.Used() > 1:
 		return nil, Refuse("cannot activate more shards: this cluster was created with %d active shards, and only a cluster with one active shard can activate the rest", c.Used())
 	}
-	next := c.next(c.Members)
+	next := c.nextRevision(c.Members)
 	next.Split = true
 	return next, nil
 }
@@ -181,47 +181,47 @@ type Sales struct {
 	Requests uint64 `json:"requests,omitzero"`
 }
 
-func (c *Cluster) selling(by Change) *Cluster {
-	if c.Sales.Turn.Stopped() == by.Stop {
+func (c *Cluster) withSalesState(change Change) *Cluster {
+	if c.Sales.Turn.Stopped() == change.Stop {
 		return c
 	}
-	next := c.next(c.Members)
-	next.Sales, next.Sales.Turn = by.Sales, c.Sales.Turn+1
+	next := c.nextRevision(c.Members)
+	next.Sales, next.Sales.Turn = change.Sales, c.Sales.Turn+1
 	return next
 }
 
-func (c *Cluster) returning(span allocator.Millis) (*Cluster, error) {
+func (c *Cluster) withReturnWindow(window allocator.Millis) (*Cluster, error) {
 	switch {
-	case c.Format < format.Facts || span < 1 || span > allocator.MaxReturnsFor:
-		return nil, Refuse("cannot set a return window of %d ms: the value is out of range or is not supported in format %d", span, c.Format)
-	case c.ReturnsMS == int64(span):
+	case c.Format < format.Facts || window < 1 || window > allocator.MaxReturnsFor:
+		return nil, Refuse("cannot set a return window of %d ms: the value is out of range or is not supported in format %d", window, c.Format)
+	case c.ReturnsMS == int64(window):
 		return c, nil
 	}
-	next := c.next(c.Members)
-	next.ReturnsMS = int64(span)
+	next := c.nextRevision(c.Members)
+	next.ReturnsMS = int64(window)
 	return next, nil
 }
 
-// upgraded never goes back: there is data in the format that is used.
-func (c *Cluster) upgraded(to format.Version) *Cluster {
+// withFormat never goes back: there is data in the format that is used.
+func (c *Cluster) withFormat(to format.Version) *Cluster {
 	if to <= c.Format {
 		return c
 	}
-	next := c.next(c.Members)
+	next := c.nextRevision(c.Members)
 	next.Format = to
 	return next
 }
 
-func (c *Cluster) inState(m Member, s State) *Cluster {
+func (c *Cluster) withMemberState(m Member, s State) *Cluster {
 	if m.State == s {
 		return c
 	}
 	m.State = s
-	return c.with(m)
+	return c.withMember(m)
 }
 
-// with adds a member, or replaces the one of the same name.
-func (c *Cluster) with(m Member) *Cluster {
+// withMember adds a member, or replaces the one of the same name.
+func (c *Cluster) withMember(m Member) *Cluster {
 	members := slices.Clone(c.Members)
 	i, found := slices.BinarySearchFunc(members, m, func(a, b Member) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	if found {
@@ -229,46 +229,46 @@ func (c *Cluster) with(m Member) *Cluster {
 	} else {
 		members = slices.Insert(members, i, m)
 	}
-	return c.next(members)
+	return c.nextRevision(members)
 }
 
-func (c *Cluster) joined(m Member) (*Cluster, error) {
+func (c *Cluster) withJoinedMember(m Member) (*Cluster, error) {
 	if !validNodeID(m.ID) || !validIncarnation(m.Incarnation) || m.Address == "" {
 		return nil, Refuse("node %q did not provide a valid identity and address", m.ID)
 	}
 	m.State = Serving
-	if c.has(m) {
-		return c.inZone(m)
+	if c.hasMember(m) {
+		return c.withMemberZone(m)
 	}
-	if err := c.admits(m.ID, m.Incarnation); err == nil { // it takes the place of a lost one, with its replicas
-		return c.with(m), nil
+	if err := c.checkIdentity(m.ID, m.Incarnation); err == nil { // it takes the place of a lost one, with its replicas
+		return c.withMember(m), nil
 	} else if _, known := c.Member(m.ID); known {
 		return nil, &RefusedError{Reason: err.Error()}
 	}
-	return c.spread(c.with(m))
+	return c.replanIfEnoughNodes(c.withMember(m))
 }
 
-// inZone changes the zone of a member, and nothing else that is known of it.
-func (c *Cluster) inZone(m Member) (*Cluster, error) {
+// withMemberZone changes the zone of a member, and nothing else that is known of it.
+func (c *Cluster) withMemberZone(m Member) (*Cluster, error) {
 	known, _ := c.Member(m.ID)
 	if known.Zone == m.Zone {
 		return c, nil
 	}
 	known.Zone = m.Zone
-	return c.spread(c.with(known))
+	return c.replanIfEnoughNodes(c.withMember(known))
 }
 
-// spread places the replicas anew once there is a node for each replica that a shard shall have. Until then all stay:
+// replanIfEnoughNodes places the replicas anew once there is a node for each replica that a shard shall have. Until then all stay:
 // on more nodes, without more replicas, there would only be more that can fail.
-func (c *Cluster) spread(next *Cluster) (*Cluster, error) {
+func (c *Cluster) replanIfEnoughNodes(next *Cluster) (*Cluster, error) {
 	if len(placementNodes(next.Members)) < c.Replicas {
 		return next, nil
 	}
-	return c.planned(next)
+	return c.replan(next)
 }
 
-// planned places the replicas anew after a change, unless there was none.
-func (c *Cluster) planned(next *Cluster) (*Cluster, error) {
+// replan places the replicas anew after a change, unless there was none.
+func (c *Cluster) replan(next *Cluster) (*Cluster, error) {
 	if next == c {
 		return c, nil
 	}
@@ -287,23 +287,23 @@ func (c *Cluster) planned(next *Cluster) (*Cluster, error) {
 	return next, nil
 }
 
-func (c *Cluster) drained(m Member) (*Cluster, error) {
-	others := func(o Member) bool { return o.ID != m.ID && o.State == Serving }
-	if m.State == Serving && !slices.ContainsFunc(c.Members, others) {
+func (c *Cluster) withDrainedMember(m Member) (*Cluster, error) {
+	canLeadInstead := func(o Member) bool { return o.ID != m.ID && o.State == Serving }
+	if m.State == Serving && !slices.ContainsFunc(c.Members, canLeadInstead) {
 		return nil, Refuse("cannot drain node %s: no other node could lead the shards, because all others are drained or are being removed or replaced", m.ID)
 	}
-	return c.inState(m, Drained), nil
+	return c.withMemberState(m, Drained), nil
 }
 
-func (c *Cluster) without(m Member) (*Cluster, error) {
+func (c *Cluster) withoutMember(m Member) (*Cluster, error) {
 	if m.State != Leaving {
 		return nil, Refuse("node %s has not been removed", m.ID)
 	}
-	return c.next(slices.DeleteFunc(slices.Clone(c.Members), func(o Member) bool { return o.ID == m.ID })), nil
+	return c.nextRevision(slices.DeleteFunc(slices.Clone(c.Members), func(o Member) bool { return o.ID == m.ID })), nil
 }
 
-// ledBy has a shard led by one of its hosts: the first one of its row.
-func (c *Cluster) ledBy(shard int, to shardrpc.NodeID) (*Cluster, error) {
+// withPreferredLeader has a shard led by one of its hosts: the first one of its row.
+func (c *Cluster) withPreferredLeader(shard int, to shardrpc.NodeID) (*Cluster, error) {
 	if shard < 0 || shard >= c.Shards {
 		return nil, &RefusedError{Unknown: true, Reason: fmt.Sprintf("shard %d does not exist: the cluster has shards 0 to %d", shard, c.Shards-1)}
 	}
@@ -319,7 +319,7 @@ func (c *Cluster) ledBy(shard int, to shardrpc.NodeID) (*Cluster, error) {
 		return c, nil
 	}
 	hosts[0], hosts[i] = hosts[i], hosts[0]
-	next := c.next(c.Members)
+	next := c.nextRevision(c.Members)
 	next.Hosts = slices.Clone(c.Hosts)
 	next.Hosts[shard] = hosts
 	return next, nil

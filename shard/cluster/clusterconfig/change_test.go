@@ -19,10 +19,10 @@ func newMember(name string) Member {
 
 // A cluster lives through changes of all kinds. Each one gives a cluster that can be read again and whose
 // shards never have fewer replicas than before, or is refused with a reason and changes nothing.
-func TestChangesOfACluster(t *testing.T) {
-	ops := []Op{Join, Join, Drain, Undrain, Remove, Replace, Handoff, forget}
+func TestRandomClusterChanges(t *testing.T) {
+	ops := []Op{Join, Join, Drain, Undrain, Remove, Replace, Handoff, opFinishRemoval}
 	rapid.Check(t, func(t *rapid.T) {
-		cfg := twoNodes()
+		cfg := twoNodeConfig()
 		cfg.Shards = rapid.IntRange(1, 8).Draw(t, "shards")
 		now := newCluster(cfg, []Member{newMember("n0")})
 		for range rapid.IntRange(1, 20).Draw(t, "changes") {
@@ -34,7 +34,7 @@ func TestChangesOfACluster(t *testing.T) {
 			}
 			next, err := now.Changed(change)
 			if err != nil {
-				if refused, ok := errors.AsType[*RefusedError](err); !ok || refused.Reason == "" {
+				if rejection, ok := errors.AsType[*RefusedError](err); !ok || rejection.Reason == "" {
 					t.Fatalf("%s: %v", change.Op, err)
 				}
 				continue
@@ -49,7 +49,7 @@ func TestChangesOfACluster(t *testing.T) {
 			if replicas := len(next.Hosts[0]); replicas < len(now.Hosts[0]) || len(placementNodes(next.Members)) >= next.Replicas && replicas < next.Replicas && change.Op == Join {
 				t.Fatalf("%s: %v became %v", change.Op, now.Hosts, next.Hosts)
 			}
-			if again, err := next.Changed(change); again != next && change.Op != forget && change.Op != Handoff {
+			if again, err := next.Changed(change); again != next && change.Op != opFinishRemoval && change.Op != Handoff {
 				t.Fatalf("%s repeated is another change: %v", change.Op, err)
 			}
 			now = next
@@ -60,7 +60,7 @@ func TestChangesOfACluster(t *testing.T) {
 // Hazard: Raft's AddVoter gives a vote to whoever has the id. A directory that was lost
 // is another incarnation, and its replicas are other servers, on every
 // node that computes the first configuration.
-func TestServersNameTheIncarnation(t *testing.T) {
+func TestServerIDIncludesIncarnation(t *testing.T) {
 	before := Member{ID: "n1", Incarnation: "0123456789"}
 	after := Member{ID: "n1", Incarnation: "1123456789"}
 	if before.Server() == after.Server() || NodeOf(before.Server()) != "n1" || NodeOf(after.Server()) != "n1" {
@@ -74,37 +74,37 @@ func TestServersNameTheIncarnation(t *testing.T) {
 	}
 }
 
-func TestRefusedChanges(t *testing.T) {
+func TestRejectedChanges(t *testing.T) {
 	now := newCluster(Config{Shards: 2, Newest: format.Newest}, []Member{newMember("a"), newMember("b"), newMember("c")})
 	must := func(change Change) {
 		next, err := now.Changed(change)
 		check(t, err)
 		now = next
 	}
-	refused := func(change Change, unknown bool, want string) {
+	rejection := func(change Change, unknown bool, want string) {
 		t.Helper()
 		_, err := now.Changed(change)
 		if r, ok := errors.AsType[*RefusedError](err); !ok || r.Unknown != unknown || !strings.Contains(r.Reason, want) {
 			t.Errorf("%+v: %v", change, err)
 		}
 	}
-	refused(Change{Op: Remove, Node: "b"}, false, "3 replicas, but only 2 nodes would remain: add a node first")
-	refused(Change{Op: Remove, Node: "x"}, true, `node "x" is not in the cluster`)
-	refused(Change{Op: Handoff, Shard: 2}, true, "shard 2 does not exist")
-	refused(Change{Op: Join, Member: newMember("b")}, false, "stockade cluster replace b")
-	refused(Change{Op: Join, Member: Member{ID: "d"}}, false, "a valid identity and address")
-	refused(Change{Op: "paint", Node: "a"}, false, "does not support the cluster change")
+	rejection(Change{Op: Remove, Node: "b"}, false, "3 replicas, but only 2 nodes would remain: add a node first")
+	rejection(Change{Op: Remove, Node: "x"}, true, `node "x" is not in the cluster`)
+	rejection(Change{Op: Handoff, Shard: 2}, true, "shard 2 does not exist")
+	rejection(Change{Op: Join, Member: newMember("b")}, false, "stockade cluster replace b")
+	rejection(Change{Op: Join, Member: Member{ID: "d"}}, false, "a valid identity and address")
+	rejection(Change{Op: "paint", Node: "a"}, false, "does not support the cluster change")
 	must(Change{Op: Drain, Node: "a"})
 	must(Change{Op: Drain, Node: "b"})
-	refused(Change{Op: Drain, Node: "c"}, false, "all others are drained")
-	refused(Change{Op: Handoff, Shard: 1, Node: "a"}, false, "is not drained")
+	rejection(Change{Op: Drain, Node: "c"}, false, "all others are drained")
+	rejection(Change{Op: Handoff, Shard: 1, Node: "a"}, false, "is not drained")
 	must(Change{Op: Handoff, Shard: 1, Node: "c"})
 	if now.Hosts[1][0] != "c" {
 		t.Errorf("shard 1 is on %v", now.Hosts[1])
 	}
 	must(Change{Op: Join, Member: newMember("d")})
 	must(Change{Op: Remove, Node: "a"})
-	refused(Change{Op: Undrain, Node: "a"}, false, "is being removed")
+	rejection(Change{Op: Undrain, Node: "a"}, false, "is being removed")
 	if slices.Contains(now.Hosts[0], "a") {
 		t.Errorf("a still hosts %v", now.Hosts)
 	}

@@ -26,9 +26,9 @@ const (
 	// hashSecretBytes is the key length of SipHash-128.
 	hashSecretBytes = clusterIDBytes
 
-	// expiryPerStamp bounds the reservations that one batch expires, so that a
+	// maxExpiriesPerBatch bounds the reservations that one batch expires, so that a
 	// batch takes milliseconds at most.
-	expiryPerStamp = 1024
+	maxExpiriesPerBatch = 1024
 )
 
 // Peer is a node with the address of its peer port.
@@ -62,7 +62,7 @@ const (
 
 // ShortIncarnation is the part of the incarnation that is no secret. It tells a node from one
 // that lost its data directory and has the same name.
-func (m Member) ShortIncarnation() string { return m.Incarnation[:shortIncarnation] }
+func (m Member) ShortIncarnation() string { return m.Incarnation[:shortIncarnationLen] }
 
 // Server names the node's replicas in Raft, and its end of connections: node id, dot, the first digits of
 // the incarnation. A node that lost its disk comes back under another name, so
@@ -160,7 +160,7 @@ func (c *Cluster) Servers(shard allocator.ShardID) (names []string) {
 
 // Allocator is the configuration of a shard's state machine, the same on all replicas.
 func (c *Cluster) Allocator(shard allocator.ShardID) ledger.Config {
-	return ledger.Config{Shard: shard, Shards: c.Shards, InUse: c.UsedFirst(), Retention: allocator.Millis(c.RetentionMS), ExpiryPerStamp: expiryPerStamp}
+	return ledger.Config{Shard: shard, Shards: c.Shards, InUse: c.UsedFirst(), Retention: allocator.Millis(c.RetentionMS), ExpiryPerStamp: maxExpiriesPerBatch}
 }
 
 // Secret is the key of the hashes that all nodes and routers must agree on.
@@ -218,7 +218,7 @@ func placementNodes(members []Member) []placement.Node {
 	return nodes
 }
 
-func namesOf(members []Member) []string {
+func memberNames(members []Member) []string {
 	names := make([]string, len(members))
 	for i, m := range members {
 		names[i] = string(m.ID)
@@ -226,15 +226,15 @@ func namesOf(members []Member) []string {
 	return names
 }
 
-func nameList(members []Member) string { return strings.Join(namesOf(members), ", ") }
+func joinMemberNames(members []Member) string { return strings.Join(memberNames(members), ", ") }
 
 // Parse reads a cluster from the record of shard 0, or from another node, and checks it.
-func Parse(content []byte, where string) (*Cluster, error) {
+func Parse(content []byte, source string) (*Cluster, error) {
 	c := new(Cluster)
 	if err := json.Unmarshal(content, c); err != nil {
-		return nil, fmt.Errorf("cannot read %s: %w", where, err)
+		return nil, fmt.Errorf("cannot read %s: %w", source, err)
 	}
-	return c, c.check(where)
+	return c, c.validate(source)
 }
 
 // Record is the cluster as Parse reads it.
@@ -243,26 +243,26 @@ func (c *Cluster) Record() []byte {
 	return b
 }
 
-// check returns an error if a cluster that was read from where is invalid. That may be another
+// validate returns an error if a cluster that was read from where is invalid. That may be another
 // machine, so each number is checked before it is used.
-func (c *Cluster) check(where string) error {
+func (c *Cluster) validate(source string) error {
 	const remedy = "copy cluster.json from another node of the cluster"
 	switch {
 	case c.Format == 0:
-		return fmt.Errorf("%s is corrupt: the format version is missing; %s", where, remedy)
+		return fmt.Errorf("%s is corrupt: the format version is missing; %s", source, remedy)
 	case !validHash(c.ID), !validHash(c.HashSecret):
-		return fmt.Errorf("%s is corrupt: the cluster ID is invalid; %s", where, remedy)
+		return fmt.Errorf("%s is corrupt: the cluster ID is invalid; %s", source, remedy)
 	case c.Shards < 1 || c.Shards > allocator.MaxShards, c.Replicas < 1 || c.Replicas > MaxReplicas, c.RetentionMS < 1, c.RetentionMS > math.MaxInt64/int64(time.Millisecond):
 		return fmt.Errorf("%s is corrupt: invalid settings (%d shards, %d replicas per shard, retention period %d ms); %s",
-			where, c.Shards, c.Replicas, c.RetentionMS, remedy)
+			source, c.Shards, c.Replicas, c.RetentionMS, remedy)
 	case min(c.InUse, c.Founded) < 0, max(c.InUse, c.Founded) > c.Shards:
-		return fmt.Errorf("%s is corrupt: invalid number of active shards (%d of %d); %s", where, max(c.InUse, c.Founded), c.Shards, remedy)
+		return fmt.Errorf("%s is corrupt: invalid number of active shards (%d of %d); %s", source, max(c.InUse, c.Founded), c.Shards, remedy)
 	case !validMembers(c.Members):
-		return fmt.Errorf("%s is corrupt: a member has an invalid ID or incarnation; %s", where, remedy)
+		return fmt.Errorf("%s is corrupt: a member has an invalid ID or incarnation; %s", source, remedy)
 	case !c.validHosts():
-		return fmt.Errorf("%s is corrupt: a shard has no hosts, or has a host that is not a member; %s", where, remedy)
+		return fmt.Errorf("%s is corrupt: a shard has no hosts, or has a host that is not a member; %s", source, remedy)
 	case !validTokens(c.Tokens):
-		return fmt.Errorf("%s is corrupt: an API token is invalid; %s", where, remedy)
+		return fmt.Errorf("%s is corrupt: an API token is invalid; %s", source, remedy)
 	}
 	return nil
 }
@@ -282,7 +282,7 @@ func validMembers(members []Member) bool {
 }
 
 func (c *Cluster) validHosts() bool {
-	names := namesOf(c.Members)
+	names := memberNames(c.Members)
 	for _, hosts := range c.Hosts {
 		for i, h := range hosts {
 			if !slices.Contains(names, h) || slices.Contains(hosts[:i], h) {
@@ -296,17 +296,17 @@ func (c *Cluster) validHosts() bool {
 	return len(c.Hosts) == c.Shards
 }
 
-// admits reports whether a node with this identity is a member, or may take the place of one.
-func (c *Cluster) admits(id shardrpc.NodeID, incarnation string) error {
+// checkIdentity reports whether a node with this identity is a member, or may take the place of one.
+func (c *Cluster) checkIdentity(id shardrpc.NodeID, incarnation string) error {
 	m, ok := c.Member(id)
 	if !ok {
 		return fmt.Errorf("node %q is not a member of cluster %s (members: %s): if the node was removed, its data directory can no longer be used; start it with an empty data directory to join as a new node",
-			id, c.ID, nameList(c.Members))
+			id, c.ID, joinMemberNames(c.Members))
 	}
 	if m.Incarnation != incarnation && m.State != Lost {
 		return fmt.Errorf("node %q is a member of cluster %s with a different identity (expected %s…, found %s…), so its data directory was lost or replaced. Start "+
 			`the node with its original data directory. If that is permanently lost, run "stockade cluster replace %s" and start the node with an empty data directory`,
-			id, c.ID, m.ShortIncarnation(), incarnation[:shortIncarnation], id)
+			id, c.ID, m.ShortIncarnation(), incarnation[:shortIncarnationLen], id)
 	}
 	return nil
 }
@@ -314,8 +314,8 @@ func (c *Cluster) admits(id shardrpc.NodeID, incarnation string) error {
 // ErrRemoved: the node was a member of its cluster, and is none any more.
 var ErrRemoved = errors.New("its data directory can no longer be used; start it with an empty data directory to join as a new node")
 
-// removed is why a node that was a member can't go on.
-func (c *Cluster) removed(id shardrpc.NodeID) error {
+// removalError is why a node that was a member can't go on.
+func (c *Cluster) removalError(id shardrpc.NodeID) error {
 	why := "was removed from"
 	if _, ok := c.Member(id); ok {
 		why = "was replaced in"
@@ -323,23 +323,23 @@ func (c *Cluster) removed(id shardrpc.NodeID) error {
 	return fmt.Errorf("node %q %s cluster %s: %w", id, why, c.ID, ErrRemoved)
 }
 
-// knownTo returns an error if a node that knows the formats up to newest can't be part of the cluster.
-func (c *Cluster) knownTo(newest format.Version) error {
+// checkFormatSupported returns an error if a node that knows the formats up to newest can't be part of the cluster.
+func (c *Cluster) checkFormatSupported(newest format.Version) error {
 	if c.Format <= newest {
 		return nil
 	}
 	return fmt.Errorf("cluster %s uses format %d, but this version of Stockade supports formats up to %d: run the same version as the other nodes", c.ID, c.Format, newest)
 }
 
-// has reports whether exactly this node is a member.
-func (c *Cluster) has(self Member) bool {
+// hasMember reports whether exactly this node is a member.
+func (c *Cluster) hasMember(self Member) bool {
 	m, ok := c.Member(self.ID)
 	return ok && m.Incarnation == self.Incarnation
 }
 
-// matches compares the cluster with what a start asks for. Addresses may have changed.
-func (c *Cluster) matches(cfg Config) error {
-	if err := c.knownTo(cfg.Newest); err != nil {
+// checkMatchesConfig compares the cluster with what a start asks for. Addresses may have changed.
+func (c *Cluster) checkMatchesConfig(cfg Config) error {
+	if err := c.checkFormatSupported(cfg.Newest); err != nil {
 		return err
 	}
 	if cfg.Shards != c.Shards {
@@ -357,13 +357,13 @@ func (c *Cluster) matches(cfg Config) error {
 	}
 	if len(cfg.Initial) != len(c.Members) || slices.ContainsFunc(cfg.Initial, func(p Peer) bool { _, ok := c.Member(p.ID); return !ok }) {
 		return fmt.Errorf("cluster %s was formed by %s, but --initial-cluster lists %s: list the original IDs, or omit --initial-cluster",
-			c.ID, nameList(c.Members), peerList(cfg.Initial))
+			c.ID, joinMemberNames(c.Members), joinPeerIDs(cfg.Initial))
 	}
 	return nil
 }
 
-// peerList names peers for a message.
-func peerList(peers []Peer) string {
+// joinPeerIDs names peers for a message.
+func joinPeerIDs(peers []Peer) string {
 	all := make([]string, len(peers))
 	for i, p := range peers {
 		all[i] = string(p.ID)

@@ -14,8 +14,8 @@ import (
 // The time between two attempts to ask a node that does not answer grows from the first to
 // the second.
 const (
-	confirmPause    = 200 * time.Millisecond
-	confirmMaxPause = 5 * time.Second
+	confirmRetryInterval    = 200 * time.Millisecond
+	maxConfirmRetryInterval = 5 * time.Second
 )
 
 // errOtherCluster is why a node does not accept this one.
@@ -28,48 +28,48 @@ var errOtherCluster = errors.New("it belongs to another cluster")
 //
 // Nothing depends on the answer: nodes of different clusters refuse each other's connections
 // anyway. But a node that nobody talks to should end and say why.
-func (f *Formation) Confirm(ctx context.Context) error {
-	if !f.formed {
+func (m *Formation) Confirm(ctx context.Context) error {
+	if !m.wasFormed {
 		return nil
 	}
-	cluster, _ := f.agreement.result()
-	others := slices.DeleteFunc(cluster.Peers(f.cfg.Initial), func(p Peer) bool { return p.ID == f.cfg.NodeID })
+	cluster, _ := m.bootstrap.result()
+	others := slices.DeleteFunc(cluster.Peers(m.cfg.Initial), func(p Peer) bool { return p.ID == m.cfg.NodeID })
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var mu sync.Mutex
-	refused := 0
-	var talks sync.WaitGroup
+	rejection := 0
+	var requests sync.WaitGroup
 	for _, p := range others {
-		talks.Go(func() {
-			err := f.ask(ctx, cluster.ID, p)
+		requests.Go(func() {
+			err := m.confirmWithPeer(ctx, cluster.ID, p)
 			if err == nil {
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if refused++; 2*refused > len(others) {
+			if rejection++; 2*rejection > len(others) {
 				cancel(fmt.Errorf("the other nodes rejected data directory %s, which belongs to cluster %s: node %s at %s: %w",
-					f.cfg.DataDir, cluster.ID, p.ID, p.Addr, err))
+					m.cfg.DataDir, cluster.ID, p.ID, p.Addr, err))
 			}
 		})
 	}
-	talks.Wait()
+	requests.Wait()
 	if err := context.Cause(ctx); !errors.Is(err, context.Canceled) {
 		return err
 	}
 	return nil
 }
 
-// ask asks one node until it answers or ctx ends. The error is its refusal.
-func (f *Formation) ask(ctx context.Context, cluster string, p Peer) error {
-	pause := confirmPause
+// confirmWithPeer asks one node until it answers or ctx ends. The error is its refusal.
+func (m *Formation) confirmWithPeer(ctx context.Context, cluster string, p Peer) error {
+	pause := confirmRetryInterval
 	for {
-		reply, err := f.hello(ctx, p)
+		resp, err := m.sendHello(ctx, p)
 		if err == nil {
-			return sameCluster(cluster, p.ID, reply)
+			return checkSameCluster(cluster, p.ID, resp)
 		}
-		if refused, ok := errors.AsType[*RefusedError](err); ok {
-			return refused
+		if rejection, ok := errors.AsType[*RefusedError](err); ok {
+			return rejection
 		}
 		timer := time.NewTimer(pause)
 		select {
@@ -78,14 +78,14 @@ func (f *Formation) ask(ctx context.Context, cluster string, p Peer) error {
 			timer.Stop()
 			return nil
 		}
-		pause = min(2*pause, confirmMaxPause)
+		pause = min(2*pause, maxConfirmRetryInterval)
 	}
 }
 
-// sameCluster refuses the answer of a node that belongs to another cluster. One that has no
+// checkSameCluster refuses the answer of a node that belongs to another cluster. One that has no
 // cluster yet, or one that this version can't read, proves nothing.
-func sameCluster(cluster string, id shardrpc.NodeID, in *reply) error {
-	if c := in.Cluster; c != nil && in.ID == id && c.check("its cluster configuration") == nil && c.ID != cluster {
+func checkSameCluster(cluster string, id shardrpc.NodeID, resp *response) error {
+	if c := resp.Cluster; c != nil && resp.ID == id && c.validate("its cluster configuration") == nil && c.ID != cluster {
 		return fmt.Errorf("%w (%s)", errOtherCluster, c.ID)
 	}
 	return nil

@@ -25,15 +25,15 @@ const (
 )
 
 const (
-	// dataFormat is that of node.json. The rest of the directory is of the format that cluster.json
+	// identityFormat is that of node.json. The rest of the directory is of the format that cluster.json
 	// names, or older. Format 1 had a log for each replica.
-	dataFormat = 2
+	identityFormat = 2
 
 	// incarnationBytes is enough for random incarnations never to be the same.
 	incarnationBytes = 16
-	// shortIncarnation is how many hex digits of it may be shown. The cluster's secret is
+	// shortIncarnationLen is how many hex digits of it may be shown. The cluster's secret is
 	// derived from the whole.
-	shortIncarnation = 8
+	shortIncarnationLen = 8
 
 	// maxNodeIDLen leaves room in the one length byte of a greeting between nodes.
 	maxNodeIDLen = 63
@@ -70,7 +70,7 @@ func openDataDir(path string, want identity) (*dataDir, error) {
 		return nil, fmt.Errorf("create data directory: %w", err)
 	}
 	d := &dataDir{path: path}
-	_, err := os.Lstat(d.file(nodeFile))
+	_, err := os.Lstat(d.filePath(nodeFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		err = d.checkEmpty() // before the lock: somebody else's directory may have a file of that name
 	}
@@ -80,8 +80,8 @@ func openDataDir(path string, want identity) (*dataDir, error) {
 	if d.lock, err = lockDir(path); err != nil {
 		return nil, err
 	}
-	if err = d.load(want); err == nil {
-		err = d.closeToOthers()
+	if err = d.loadIdentity(want); err == nil {
+		err = d.restrictPermissions()
 	}
 	if err != nil {
 		return nil, errors.Join(err, d.close())
@@ -107,9 +107,9 @@ func makeDataDir(path string) error {
 	return err
 }
 
-// closeToOthers lets only the owner read the directory, if somebody else has made it for this node. A
+// restrictPermissions lets only the owner read the directory, if somebody else has made it for this node. A
 // volume that belongs to another user stays as it is: the files in it can only be read by their owner.
-func (d *dataDir) closeToOthers() error {
+func (d *dataDir) restrictPermissions() error {
 	err := os.Chmod(d.path, atomicfile.DirMode)
 	if errors.Is(err, fs.ErrPermission) {
 		return nil
@@ -117,36 +117,36 @@ func (d *dataDir) closeToOthers() error {
 	return err
 }
 
-// load reads the identity and compares it with the one wanted, or writes that.
-func (d *dataDir) load(want identity) error {
-	found, err := readJSON(d.file(nodeFile), &d.id)
+// loadIdentity reads the identity and compares it with the one wanted, or writes that.
+func (d *dataDir) loadIdentity(want identity) error {
+	found, err := readJSON(d.filePath(nodeFile), &d.id)
 	if err != nil {
 		return err
 	}
 	if found {
-		return d.id.check(want, d.path)
+		return d.id.checkMatches(want, d.path)
 	}
-	want.Format, want.Incarnation = dataFormat, newIncarnation()
+	want.Format, want.Incarnation = identityFormat, newIncarnation()
 	d.id = want
 	return d.saveIdentity()
 }
 
 func (d *dataDir) saveIdentity() error {
-	if err := writeJSON(d.file(nodeFile), d.id); err != nil {
+	if err := writeJSON(d.filePath(nodeFile), d.id); err != nil {
 		return fmt.Errorf("write the node's identity: %w", err)
 	}
 	return nil
 }
 
-// check compares the identity of a directory with the one wanted.
-func (id identity) check(want identity, path string) error {
+// checkMatches compares the identity of a directory with the one wanted.
+func (id identity) checkMatches(want identity, path string) error {
 	where := filepath.Join(path, nodeFile)
 	switch {
-	case id.Format < dataFormat:
+	case id.Format < identityFormat:
 		return fmt.Errorf("%s was written by a pre-release version and cannot be read by this version of Stockade; "+
 			"nothing was changed. Use a build of commit 945f4d1 to list its stock, and import that into a new cluster", where)
-	case id.Format > dataFormat:
-		return fmt.Errorf("%s has format %d, but this version of Stockade reads format %d: run the version that wrote it", where, id.Format, dataFormat)
+	case id.Format > identityFormat:
+		return fmt.Errorf("%s has format %d, but this version of Stockade reads format %d: run the version that wrote it", where, id.Format, identityFormat)
 	case id.NodeID != want.NodeID:
 		return fmt.Errorf("data directory %s belongs to node %q, not to node %q: start with --id %s, or give node %q its own directory", path, id.NodeID, want.NodeID, id.NodeID, want.NodeID)
 	case id.Shards != want.Shards:
@@ -168,7 +168,7 @@ func (d *dataDir) checkEmpty() error {
 		switch e.Name() {
 		case nodeFile + ".tmp", "lost+found":
 		case lockFile:
-			if err := checkLockFile(d.file(lockFile)); err != nil {
+			if err := checkLockFile(d.filePath(lockFile)); err != nil {
 				return err
 			}
 		case clusterFile, ShardsDir, JournalDir:
@@ -182,14 +182,14 @@ func (d *dataDir) checkEmpty() error {
 
 // saveCluster makes the cluster durable.
 func (d *dataDir) saveCluster(c clusterJSON) error {
-	if err := writeJSON(d.file(clusterFile), c); err != nil {
+	if err := writeJSON(d.filePath(clusterFile), c); err != nil {
 		return fmt.Errorf("write the cluster configuration file: %w", err)
 	}
 	return nil
 }
 
-// file is the path of a file in the directory.
-func (d *dataDir) file(name string) string { return filepath.Join(d.path, name) }
+// filePath is the path of a file in the directory.
+func (d *dataDir) filePath(name string) string { return filepath.Join(d.path, name) }
 
 // close unlocks the directory.
 func (d *dataDir) close() error { return d.lock.Close() }

@@ -13,11 +13,11 @@ func wantIdentity() identity {
 	return identity{NodeID: "n1", Shards: 4}
 }
 
-// refuses opens a data directory and expects an error that says all of want. The
+// assertDirRejected opens a data directory and expects an error that says all of want. The
 // directory must not change by that, but for the lock.
-func refuses(t *testing.T, dir string, id identity, want ...string) {
+func assertDirRejected(t *testing.T, dir string, id identity, want ...string) {
 	t.Helper()
-	before := listing(t, dir)
+	before := dirContents(t, dir)
 	d, err := openDataDir(dir, id)
 	if err == nil {
 		t.Fatal("the directory was opened", d.close())
@@ -27,13 +27,13 @@ func refuses(t *testing.T, dir string, id identity, want ...string) {
 			t.Errorf("%q does not say %q", err, w)
 		}
 	}
-	if after := listing(t, dir); after != before {
+	if after := dirContents(t, dir); after != before {
 		t.Errorf("the directory changed from %q to %q", before, after)
 	}
 }
 
-// listing is the content of a directory as one string, without the lock.
-func listing(t *testing.T, dir string) string {
+// dirContents is the content of a directory as one string, without the lock.
+func dirContents(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder
 	entries, err := os.ReadDir(dir)
@@ -97,21 +97,21 @@ func TestDataDirIsPrivate(t *testing.T) {
 	}
 }
 
-func TestDataDirOfSomebodyElse(t *testing.T) {
+func TestDataDirOfAnotherNode(t *testing.T) {
 	dir := t.TempDir()
 	if err := mustOpenDir(t, dir, wantIdentity()).close(); err != nil {
 		t.Fatal(err)
 	}
 	otherNode, otherShards := wantIdentity(), wantIdentity()
 	otherNode.NodeID, otherShards.Shards = "n2", 8
-	refuses(t, dir, otherNode, dir, `node "n1"`, `not to node "n2"`, "--id n1")
-	refuses(t, dir, otherShards, dir, "4 shards", "configured for 8", "--shards 4")
+	assertDirRejected(t, dir, otherNode, dir, `node "n1"`, `not to node "n2"`, "--id n1")
+	assertDirRejected(t, dir, otherShards, dir, "4 shards", "configured for 8", "--shards 4")
 }
 
 func TestDataDirInUse(t *testing.T) {
 	dir := t.TempDir()
 	d := mustOpenDir(t, dir, wantIdentity())
-	refuses(t, dir, wantIdentity(), "is in use by process", "--data-dir")
+	assertDirRejected(t, dir, wantIdentity(), "is in use by process", "--data-dir")
 	if err := d.close(); err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +142,7 @@ func TestLockFileAfterAPowerFailure(t *testing.T) {
 	}
 }
 
-func TestDataDirNotOurs(t *testing.T) {
+func TestDataDirWithForeignFiles(t *testing.T) {
 	tests := map[string]string{
 		"notes.txt":  "is not empty and is not a Stockade data directory",
 		clusterFile:  "the node's identity is lost",
@@ -155,7 +155,7 @@ func TestDataDirNotOurs(t *testing.T) {
 			t.Fatal(err)
 		}
 		if want != "" {
-			refuses(t, dir, wantIdentity(), want, dir, name)
+			assertDirRejected(t, dir, wantIdentity(), want, dir, name)
 			if left := readFile(t, filepath.Join(dir, name)); string(left) != "x" { // a lock file that is not ours, too
 				t.Errorf("%s is %q now", name, left)
 			}
@@ -179,7 +179,7 @@ func TestDamagedIdentity(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(dir, nodeFile), []byte(content), atomicfile.FileMode); err != nil {
 				t.Fatal(err)
 			}
-			refuses(t, dir, wantIdentity(), filepath.Join(dir, nodeFile))
+			assertDirRejected(t, dir, wantIdentity(), filepath.Join(dir, nodeFile))
 		})
 	}
 }
@@ -190,7 +190,7 @@ func TestDataDirBeforeTheFirstRelease(t *testing.T) {
 	if err := writeJSON(filepath.Join(dir, nodeFile), identity{Format: 1, NodeID: "n1", Shards: 4, Incarnation: newIncarnation(), LogStore: "wal"}); err != nil {
 		t.Fatal(err)
 	}
-	refuses(t, dir, wantIdentity(), "nothing was changed", "945f4d1")
+	assertDirRejected(t, dir, wantIdentity(), "nothing was changed", "945f4d1")
 }
 
 // A crash while the identity is written leaves a directory that can be used.

@@ -17,21 +17,21 @@ import (
 	"stockade/shard/transport/peerhttp"
 )
 
-// twoNodes is what node a of two is started with.
-func twoNodes() Config {
+// twoNodeConfig is what node a of two is started with.
+func twoNodeConfig() Config {
 	return Config{NodeID: "a", Initial: []Peer{{"a", "h:1"}, {"b", "h:2"}}, Shards: 16, Retention: time.Hour, Newest: format.Newest}
 }
 
-// someCluster is what the two agree on.
-func someCluster() *Cluster {
-	return newCluster(twoNodes(), []Member{
+// sampleCluster is what the two agree on.
+func sampleCluster() *Cluster {
+	return newCluster(twoNodeConfig(), []Member{
 		{ID: "a", Incarnation: strings.Repeat("0a", incarnationBytes), Address: "h:1"},
 		{ID: "b", Incarnation: strings.Repeat("0b", incarnationBytes), Address: "h:2"},
 	})
 }
 
 // A file whose cluster id is right for its members, and which makes no sense.
-func TestClusterFileIsLookedAt(t *testing.T) {
+func TestInvalidClusterFileIsRejected(t *testing.T) {
 	for name, change := range map[string]func(c *Cluster){
 		"no shards":          func(c *Cluster) { c.Shards = 0 },
 		"too many shards":    func(c *Cluster) { c.Shards = 1 << 40 },
@@ -43,14 +43,14 @@ func TestClusterFileIsLookedAt(t *testing.T) {
 		"a strange host":     func(c *Cluster) { c.Hosts[3] = []string{"a", "c"} },
 		"a host twice":       func(c *Cluster) { c.Hosts[3] = []string{"a", "a"} },
 		"an odd token":       func(c *Cluster) { c.Tokens = []Token{{Name: "a"}} },
-		"a token twice":      func(c *Cluster) { c.Tokens = []Token{someToken("a"), someToken("a")} },
+		"a token twice":      func(c *Cluster) { c.Tokens = []Token{sampleToken("a"), sampleToken("a")} },
 		"odd id":             func(c *Cluster) { c.Members[0].ID = "a/b" },
 	} {
-		c := someCluster()
-		check(t, c.check("it"))
+		c := sampleCluster()
+		check(t, c.validate("it"))
 		change(c)
 		c.ID, c.HashSecret = hashMembers(idPurpose, c.Members), hashMembers(secretPurpose, c.Members)
-		if err := c.check("it"); err == nil || !strings.Contains(err.Error(), "corrupt") {
+		if err := c.validate("it"); err == nil || !strings.Contains(err.Error(), "corrupt") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -59,33 +59,33 @@ func TestClusterFileIsLookedAt(t *testing.T) {
 // The most that reading a small file may take: its text and a copy without its checksum, and
 // a member of nothing is three bytes, and a struct in a list that grows. That took 66 bytes
 // for each.
-const filePerByte, fileAlways = 144, 64 << 10
+const filePerByte, fileOverhead = 144, 64 << 10
 
 // FuzzClusterFile reads what claims to be a cluster's file, from the disk or from
 // another node. What is taken can be used and written again.
 func FuzzClusterFile(f *testing.F) {
-	good, err := json.MarshalIndent(someCluster(), "", "  ")
+	good, err := json.MarshalIndent(sampleCluster(), "", "  ")
 	check(f, err)
 	f.Add(good)
 	f.Add(bytes.Replace(good, []byte(`"shards": 16`), []byte(`"shards": 99999999999`), 1))
 	f.Add([]byte("{\n" + `"format":1,"members":[{}]}`))
 	f.Add([]byte("{\n" + `"members":[` + strings.Repeat("{},", 5000) + `{}]}`))
 	f.Add([]byte("{\n" + `"tokens":[` + strings.Repeat("{},", 5000) + `{}]}`))
-	f.Add(seal([]byte("{\n  \"format\": 1\n}\n")))
+	f.Add(addChecksum([]byte("{\n  \"format\": 1\n}\n")))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		path := filepath.Join(t.TempDir(), clusterFile)
-		check(t, os.WriteFile(path, seal(data), atomicfile.FileMode))
+		check(t, os.WriteFile(path, addChecksum(data), atomicfile.FileMode))
 		var c Cluster
 		var err error
-		fuzzing.InProportion(t, data, filePerByte, fileAlways, func() {
+		fuzzing.InProportion(t, data, filePerByte, fileOverhead, func() {
 			if _, err = readJSON(path, &c); err == nil {
-				err = c.check(path)
+				err = c.validate(path)
 			}
 		})
 		if err != nil {
 			return
 		}
-		_ = c.admits("a", strings.Repeat("0c", incarnationBytes)) // it may refuse
+		_ = c.checkIdentity("a", strings.Repeat("0c", incarnationBytes)) // it may refuse
 		c.Peers([]Peer{{"a", "h:9"}})
 		_, _ = c.Changed(Change{Op: Remove, Node: c.Members[0].ID}) // it may refuse
 		check(t, writeJSON(path, c))
@@ -99,7 +99,7 @@ func FuzzClusterFile(f *testing.F) {
 // FuzzIdentityFile reads what claims to be a node's file.
 func FuzzIdentityFile(f *testing.F) {
 	id := identity{
-		Format: dataFormat, NodeID: "a", Shards: 2,
+		Format: identityFormat, NodeID: "a", Shards: 2,
 		Incarnation: strings.Repeat("0a", incarnationBytes), Created: time.Unix(1, 0).UTC(),
 	}
 	good, err := json.MarshalIndent(id, "", "  ")
@@ -107,11 +107,11 @@ func FuzzIdentityFile(f *testing.F) {
 	f.Add(good)
 	f.Add(bytes.Replace(good, []byte("0a0a"), nil, 1))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		data, dir := seal(data), t.TempDir()
+		data, dir := addChecksum(data), t.TempDir()
 		check(t, os.WriteFile(filepath.Join(dir, nodeFile), data, atomicfile.FileMode))
 		var d *dataDir
 		var err error
-		fuzzing.InProportion(t, data, filePerByte, fileAlways, func() {
+		fuzzing.InProportion(t, data, filePerByte, fileOverhead, func() {
 			_, _, _ = Inspect(dir) // it may refuse
 			d, err = openDataDir(dir, id)
 		})
@@ -131,73 +131,73 @@ func FuzzIdentityFile(f *testing.F) {
 // The most that an introduction may take. A member of nothing in a cluster's file is three
 // bytes, and one in a fingerprint two; both are structs in lists, and the latter is told
 // of in an error. That took 137 bytes for each.
-const helloPerByte, helloAlways = 512, 64 << 10
+const helloPerByte, helloOverhead = 512, 64 << 10
 
-// FuzzIntroduction takes what claims to be another node's introduction, as a question and
+// FuzzHelloMessage takes what claims to be another node's introduction, as a question and
 // as an answer, before this node's cluster has formed and after. A cluster that forms by
 // it is one, and this node's.
-func FuzzIntroduction(f *testing.F) {
-	cfg, formed := twoNodes(), someCluster()
+func FuzzHelloMessage(f *testing.F) {
+	cfg, formed := twoNodeConfig(), sampleCluster()
 	self, other := formed.Members[0], formed.Members[1]
-	introduce := func(change func(*reply)) {
-		in := reply{introduction: introduction{Member: other, Settings: cfg.settings(), View: formed.ID}}
+	introduce := func(change func(*response)) {
+		in := response{helloMessage: helloMessage{Member: other, Settings: cfg.sharedSettings(), View: formed.ID}}
 		change(&in)
 		b, err := peerhttp.Encode(in)
 		check(f, err)
 		f.Add(b)
 	}
-	introduce(func(*reply) {})
-	introduce(func(in *reply) { in.Cluster, in.Formed = formed, true })
-	introduce(func(in *reply) { in.Cluster = &Cluster{Shards: -1, Members: formed.Members} })
-	introduce(func(in *reply) { in.Incarnation, in.Settings = "0b", settings{} })
-	introduce(func(in *reply) { in.Settings.Initial = make([]Peer, 5000) })
-	f.Add([]byte(`{"Cluster":{"members":[` + many("{}") + `]}}`))
+	introduce(func(*response) {})
+	introduce(func(in *response) { in.Cluster, in.Formed = formed, true })
+	introduce(func(in *response) { in.Cluster = &Cluster{Shards: -1, Members: formed.Members} })
+	introduce(func(in *response) { in.Incarnation, in.Settings = "0b", sharedSettings{} })
+	introduce(func(in *response) { in.Settings.Initial = make([]Peer, 5000) })
+	f.Add([]byte(`{"Cluster":{"members":[` + repeatJSONItem("{}") + `]}}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		asked, asking, member := newAgreement(cfg, self, nil), newAgreement(cfg, self, nil), newAgreement(cfg, self, formed)
-		fuzzing.InProportion(t, data, helloPerByte, helloAlways, func() {
-			var in reply
+		asked, asking, member := newBootstrap(cfg, self, nil), newBootstrap(cfg, self, nil), newBootstrap(cfg, self, formed)
+		fuzzing.InProportion(t, data, helloPerByte, helloOverhead, func() {
+			var in response
 			if peerhttp.Decode(data, &in) != nil {
 				return
 			}
 			// Each may refuse it.
-			_, _ = asked.hello(t.Context(), in.introduction)
-			_ = asking.take(cfg.Initial[1], &in)
-			_, _ = member.hello(t.Context(), in.introduction)
-			_ = sameCluster(formed.ID, other.ID, &in)
+			_, _ = asked.handleHello(t.Context(), in.helloMessage)
+			_ = asking.processResponse(cfg.Initial[1], &in)
+			_, _ = member.handleHello(t.Context(), in.helloMessage)
+			_ = checkSameCluster(formed.ID, other.ID, &in)
 		})
-		for _, a := range []*agreement{asked, asking, member} {
-			checkAgreement(t, a)
+		for _, a := range []*bootstrap{asked, asking, member} {
+			checkBootstrap(t, a)
 		}
 	})
 }
 
-// many repeats an item of a document, for what takes more memory than it is long.
-func many(item string) string { return strings.Repeat(item+",", 5000) + item }
+// repeatJSONItem repeats an item of a document, for what takes more memory than it is long.
+func repeatJSONItem(item string) string { return strings.Repeat(item+",", 5000) + item }
 
-// checkAgreement checks what a node relies on, and what others can be told.
-func checkAgreement(t *testing.T, a *agreement) {
+// checkBootstrap checks what a node relies on, and what others can be told.
+func checkBootstrap(t *testing.T, a *bootstrap) {
 	t.Helper()
-	for id := range a.heard {
-		if _, ok := a.cfg.address(id); !ok {
+	for id := range a.seen {
+		if _, ok := a.cfg.initialAddress(id); !ok {
 			t.Errorf("heard %q, which is not among the initial nodes", id)
 		}
 	}
 	c := a.cluster
-	if c != nil && errors.Join(c.check("it"), c.admits(a.self.ID, a.self.Incarnation), c.matches(a.cfg)) != nil {
+	if c != nil && errors.Join(c.validate("it"), c.checkIdentity(a.self.ID, a.self.Incarnation), c.checkMatchesConfig(a.cfg)) != nil {
 		t.Errorf("formed %+v", c)
 	}
-	in, err := a.describe(t.Context(), lookUp{})
+	in, err := a.handleClusterRequest(t.Context(), clusterRequest{})
 	if (err == nil) != (c != nil) {
 		t.Fatalf("%+v is described as %v (%v)", c, in, err)
 	}
 	if c == nil {
 		return
 	}
-	var told reply
+	var decoded response
 	b, err := peerhttp.Encode(in)
-	check(t, errors.Join(err, peerhttp.Decode(b, &told)))
-	if !reflect.DeepEqual(told.Cluster, c) {
-		t.Errorf("%+v is told as %+v", c, told.Cluster)
+	check(t, errors.Join(err, peerhttp.Decode(b, &decoded)))
+	if !reflect.DeepEqual(decoded.Cluster, c) {
+		t.Errorf("%+v is told as %+v", c, decoded.Cluster)
 	}
 }
 
@@ -215,7 +215,7 @@ func FuzzLockFile(f *testing.F) {
 		check(t, os.WriteFile(path, content, atomicfile.FileMode))
 		var d *dataDir
 		var err error
-		fuzzing.InProportion(t, content, 0, fileAlways, func() { d, err = openDataDir(dir, identity{NodeID: "a", Shards: 1}) })
+		fuzzing.InProportion(t, content, 0, fileOverhead, func() { d, err = openDataDir(dir, identity{NodeID: "a", Shards: 1}) })
 		if err != nil {
 			entries, err := os.ReadDir(dir)
 			check(t, err)
@@ -224,7 +224,7 @@ func FuzzLockFile(f *testing.F) {
 			}
 			return
 		}
-		if len(content) > maxHolderLen || len(bytes.Trim(content, "0123456789\n")) > 0 {
+		if len(content) > maxLockFileLen || len(bytes.Trim(content, "0123456789\n")) > 0 {
 			t.Errorf("%q was taken for a lock file", content)
 		}
 		check(t, d.close())

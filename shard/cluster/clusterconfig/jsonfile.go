@@ -15,14 +15,14 @@ import (
 // A JSON file of a data directory begins with an object's brace and, on a line of its own, a
 // field with the checksum of the text without that line.
 const (
-	sealBefore = "{\n  \"checksum\": \""
-	sealAfter  = "\",\n"
-	sealLen    = 8 // hexadecimal digits
+	checksumPrefix = "{\n  \"checksum\": \""
+	checksumSuffix = "\",\n"
+	checksumLen    = 8 // hexadecimal digits
 )
 
 var (
-	castagnoli    = crc32.MakeTable(crc32.Castagnoli)
-	errBrokenSeal = errors.New("checksum is missing or does not match")
+	castagnoli     = crc32.MakeTable(crc32.Castagnoli)
+	errBadChecksum = errors.New("checksum is missing or does not match")
 )
 
 // writeJSON writes v, an object with fields, to path durably and with a checksum.
@@ -31,7 +31,7 @@ func writeJSON(path string, v any) error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.WriteFile(path, seal(append(data, '\n')))
+	return atomicfile.WriteFile(path, addChecksum(append(data, '\n')))
 }
 
 // readJSON reads what writeJSON wrote. found is false when there is no file.
@@ -45,7 +45,7 @@ func readJSON(path string, v any) (found bool, err error) {
 	case err != nil:
 		return false, err
 	}
-	inner, err := unseal(data)
+	inner, err := stripChecksum(data)
 	if err == nil {
 		err = json.Unmarshal(inner, v) // without the fields of later versions
 	}
@@ -55,21 +55,21 @@ func readJSON(path string, v any) (found bool, err error) {
 	return true, nil
 }
 
-// seal adds the checksum to a text.
-func seal(text []byte) []byte {
+// addChecksum adds the checksum to a text.
+func addChecksum(text []byte) []byte {
 	rest := bytes.TrimPrefix(text, []byte("{\n"))
-	return slices.Concat([]byte(sealBefore), fmt.Appendf(nil, "%08x", crc32.Checksum(text, castagnoli)), []byte(sealAfter), rest)
+	return slices.Concat([]byte(checksumPrefix), fmt.Appendf(nil, "%08x", crc32.Checksum(text, castagnoli)), []byte(checksumSuffix), rest)
 }
 
-// unseal checks a text and takes its checksum out.
-func unseal(text []byte) ([]byte, error) {
-	sealed, ok := bytes.CutPrefix(text, []byte(sealBefore))
-	if !ok || len(sealed) < sealLen+len(sealAfter) {
-		return nil, errBrokenSeal
+// stripChecksum checks a text and takes its checksum out.
+func stripChecksum(text []byte) ([]byte, error) {
+	rest, ok := bytes.CutPrefix(text, []byte(checksumPrefix))
+	if !ok || len(rest) < checksumLen+len(checksumSuffix) {
+		return nil, errBadChecksum
 	}
-	inner := append([]byte("{\n"), sealed[sealLen+len(sealAfter):]...)
-	if !bytes.Equal(seal(inner), text) {
-		return nil, errBrokenSeal
+	inner := append([]byte("{\n"), rest[checksumLen+len(checksumSuffix):]...)
+	if !bytes.Equal(addChecksum(inner), text) {
+		return nil, errBadChecksum
 	}
 	return inner, nil
 }

@@ -13,9 +13,9 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// TestSmallFilesAreSealed flips every bit of a cluster's file: what is read is what was
+// TestChecksumDetectsBitFlips flips every bit of a cluster's file: what is read is what was
 // written, or an error that says so.
-func TestSmallFilesAreSealed(t *testing.T) {
+func TestChecksumDetectsBitFlips(t *testing.T) {
 	path := filepath.Join(t.TempDir(), clusterFile)
 	want := *newCluster(Config{Shards: 6, Retention: time.Hour, Newest: format.Newest}, []Member{{ID: "n1", Incarnation: "abc", Address: "n1:1"}})
 	check(t, writeJSON(path, want))

@@ -13,8 +13,8 @@ import (
 	"stockade/internal/platform"
 )
 
-// maxHolderLen is more than a process id and the end of its line take.
-const maxHolderLen = 20
+// maxLockFileLen is more than a process id and the end of its line take.
+const maxLockFileLen = 20
 
 // lockDir locks a directory for the life of this process: the kernel unlocks it when the
 // process ends. The lock file names the process.
@@ -29,9 +29,9 @@ func lockDir(path string) (*os.File, error) {
 	case err != nil:
 		err = fmt.Errorf("lock data directory %s: %w", path, err)
 	case free:
-		err = writeHolder(f)
+		err = writeLockHolder(f)
 	default:
-		err = fmt.Errorf("data directory %s is in use by process %s: stop it first, or choose another directory with --data-dir", path, lockHolder(f))
+		err = fmt.Errorf("data directory %s is in use by process %s: stop it first, or choose another directory with --data-dir", path, readLockHolder(f))
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -51,14 +51,14 @@ func User(path string) (process string, err error) {
 	}
 	free, err := platform.TryRLock(f)
 	if !free && err == nil {
-		process = lockHolder(f)
+		process = readLockHolder(f)
 	}
 	return process, errors.Join(err, f.Close())
 }
 
-// lockHolder reads which process wrote the lock file.
-func lockHolder(f *os.File) string {
-	var buf [maxHolderLen]byte
+// readLockHolder reads which process wrote the lock file.
+func readLockHolder(f *os.File) string {
+	var buf [maxLockFileLen]byte
 	n, _ := f.ReadAt(buf[:], 0)
 	if pid := strings.TrimSpace(string(buf[:n])); pid != "" {
 		return pid
@@ -66,7 +66,7 @@ func lockHolder(f *os.File) string {
 	return "unknown"
 }
 
-func writeHolder(f *os.File) error {
+func writeLockHolder(f *os.File) error {
 	if err := f.Truncate(0); err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func writeHolder(f *os.File) error {
 	return err
 }
 
-// checkLockFile refuses a file that writeHolder can't have written. It is never synced, so
+// checkLockFile refuses a file that writeLockHolder can't have written. It is never synced, so
 // after a power failure it may be cut off or have zeros.
 func checkLockFile(path string) error {
 	info, err := os.Lstat(path)
@@ -82,7 +82,7 @@ func checkLockFile(path string) error {
 		return fmt.Errorf("inspect lock file: %w", err)
 	}
 	foreign := fmt.Errorf("%s is not a Stockade lock file: set --data-dir to an empty or new directory", path)
-	if !info.Mode().IsRegular() || info.Size() > maxHolderLen {
+	if !info.Mode().IsRegular() || info.Size() > maxLockFileLen {
 		return foreign
 	}
 	content, err := os.ReadFile(path)

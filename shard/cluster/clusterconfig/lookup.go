@@ -30,10 +30,10 @@ func Inspect(path string) (Found, bool, error) {
 	if err != nil || !found {
 		return Found{}, false, err
 	}
-	if err := id.check(id, path); err != nil {
+	if err := id.checkMatches(id, path); err != nil {
 		return Found{}, false, err
 	}
-	f := Found{NodeID: id.NodeID, Shards: id.Shards, Incarnation: id.Incarnation[:shortIncarnation], Created: id.Created}
+	f := Found{NodeID: id.NodeID, Shards: id.Shards, Incarnation: id.Incarnation[:shortIncarnationLen], Created: id.Created}
 	cluster, err := id.readCluster(path)
 	if cluster == nil {
 		return f, err == nil, err
@@ -48,7 +48,7 @@ func Inspect(path string) (Found, bool, error) {
 func LookUp(ctx context.Context, d Dialer, nodes []Peer, revision uint64) (*Cluster, error) {
 	errs := []error{errors.New("no node returned a cluster configuration")}
 	for _, node := range nodes {
-		c, err := askCluster(ctx, d, node, pathCluster, lookUp{revision})
+		c, err := requestCluster(ctx, d, node, pathCluster, clusterRequest{revision})
 		if err == nil {
 			return c, nil
 		}
@@ -57,14 +57,14 @@ func LookUp(ctx context.Context, d Dialer, nodes []Peer, revision uint64) (*Clus
 	return nil, errors.Join(errs...)
 }
 
-// askCluster asks a node something that it answers with its cluster.
-func askCluster(ctx context.Context, d Dialer, node Peer, path string, request any) (*Cluster, error) {
-	in, err := ask(ctx, d, node, path, request)
+// requestCluster asks a node something that it answers with its cluster.
+func requestCluster(ctx context.Context, d Dialer, node Peer, path string, request any) (*Cluster, error) {
+	resp, err := callPeer(ctx, d, node, path, request)
 	if err != nil {
 		return nil, err
 	}
-	if in.Cluster == nil {
+	if resp.Cluster == nil {
 		return nil, errors.New("the response contains no cluster configuration")
 	}
-	return in.Cluster, in.Cluster.check("the returned cluster configuration")
+	return resp.Cluster, resp.Cluster.validate("the returned cluster configuration")
 }

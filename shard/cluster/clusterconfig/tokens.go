@@ -26,8 +26,8 @@ const (
 	RoleAdmin Role = "admin"
 )
 
-// stockFormat is the first in which nodes know RoleStock.
-const stockFormat format.Version = 4
+// stockRoleFormat is the first in which nodes know RoleStock.
+const stockRoleFormat format.Version = 4
 
 // Token is a bearer token of the HTTP API, without its secret.
 type Token struct {
@@ -45,7 +45,7 @@ func (t *Token) valid() bool {
 		(t.SKUPrefix == "" || allocator.ValidSKU(allocator.SKU(t.SKUPrefix))) && t.Limit >= 0 && len(t.Hash) == sha256.Size
 }
 
-func (t *Token) is(o *Token) bool {
+func (t *Token) equal(o *Token) bool {
 	return t.Name == o.Name && t.Role == o.Role && t.SKUPrefix == o.SKUPrefix && t.Limit == o.Limit && t.Ends == o.Ends && bytes.Equal(t.Hash, o.Hash)
 }
 
@@ -60,12 +60,12 @@ func validTokens(tokens []Token) bool {
 }
 
 // findToken gives the place of a token, or where it belongs.
-func findToken(tokens []Token, name string) (at int, found bool) {
+func findToken(tokens []Token, name string) (index int, found bool) {
 	return slices.BinarySearchFunc(tokens, name, func(t Token, name string) int { return strings.Compare(t.Name, name) })
 }
 
-// tokenChanged gives the cluster after a change of a token. One without a hash keeps its secret.
-func (c *Cluster) tokenChanged(op Op, t Token) (*Cluster, error) {
+// withTokenChange gives the cluster after a change of a token. One without a hash keeps its secret.
+func (c *Cluster) withTokenChange(op Op, t Token) (*Cluster, error) {
 	i, found := findToken(c.Tokens, t.Name)
 	switch {
 	case !found && (op == RevokeToken || op == SetToken && len(t.Hash) == 0):
@@ -77,13 +77,13 @@ func (c *Cluster) tokenChanged(op Op, t Token) (*Cluster, error) {
 	switch {
 	case op == RevokeToken:
 		tokens = slices.Delete(tokens, i, i+1)
-	case t.Role == RoleStock && c.Format < stockFormat:
+	case t.Role == RoleStock && c.Format < stockRoleFormat:
 		return nil, Refuse("the role %s is not available until the cluster upgrade is finalized: run stockade cluster upgrade", t.Role)
 	case t.Ends != 0 && c.Format < format.Facts:
 		return nil, Refuse("token expiry is not available until the cluster upgrade is finalized: run stockade cluster upgrade")
 	case !t.valid():
 		return nil, Refuse("API token %q is incomplete: a role and a secret are required", t.Name)
-	case found && c.Tokens[i].is(&t):
+	case found && c.Tokens[i].equal(&t):
 		return c, nil
 	case found && op == NewToken:
 		return nil, Refuse("API token %q already exists: change it, revoke it, or choose another name", t.Name)
@@ -100,7 +100,7 @@ func (c *Cluster) tokenChanged(op Op, t Token) (*Cluster, error) {
 		!slices.ContainsFunc(tokens, func(t Token) bool { return admin(t) && t.SKUPrefix == "" && t.Ends == 0 }) {
 		return nil, Refuse("the cluster needs at least one admin token without a SKU prefix or an expiry: create such a token first")
 	}
-	next := c.next(c.Members)
+	next := c.nextRevision(c.Members)
 	next.Tokens = tokens
 	return next, nil
 }

@@ -12,13 +12,13 @@ import (
 	"stockade/shard/transport/peerhttp"
 )
 
-func someToken(name string) Token {
+func sampleToken(name string) Token {
 	return Token{Name: name, Role: RoleSell, Hash: []byte(strings.Repeat(name[:1], 32))}
 }
 
 // TestTokens covers the life of a token. Each change may be repeated.
 func TestTokens(t *testing.T) {
-	c := someCluster()
+	c := sampleCluster()
 	must := func(op Op, token Token) {
 		t.Helper()
 		next, err := c.Changed(Change{Op: op, Token: token})
@@ -29,71 +29,71 @@ func TestTokens(t *testing.T) {
 		c, err = Parse(next.Record(), "it")
 		check(t, err)
 	}
-	refused := func(op Op, token Token, unknown bool) {
+	rejection := func(op Op, token Token, unknown bool) {
 		t.Helper()
 		_, err := c.Changed(Change{Op: op, Token: token})
 		if r, ok := errors.AsType[*RefusedError](err); !ok || r.Unknown != unknown {
 			t.Errorf("%s %+v: %v", op, token, err)
 		}
 	}
-	must(NewToken, someToken("shop"))
-	must(NewToken, someToken("partner"))
+	must(NewToken, sampleToken("shop"))
+	must(NewToken, sampleToken("partner"))
 	limited := Token{Name: "partner", Role: RoleRead, SKUPrefix: "p:", Limit: 5}
 	must(SetToken, limited)
-	if got := c.Tokens[0]; len(c.Tokens) != 2 || got.SKUPrefix != "p:" || string(got.Hash) != string(someToken("partner").Hash) {
+	if got := c.Tokens[0]; len(c.Tokens) != 2 || got.SKUPrefix != "p:" || string(got.Hash) != string(sampleToken("partner").Hash) {
 		t.Errorf("the tokens are %+v", c.Tokens)
 	}
-	other := someToken("shop")
-	other.Hash = someToken("x").Hash
-	refused(NewToken, other, false)
-	refused(SetToken, Token{Name: "nobody", Role: RoleRead}, true)
-	refused(RevokeToken, Token{Name: "nobody"}, true)
+	other := sampleToken("shop")
+	other.Hash = sampleToken("x").Hash
+	rejection(NewToken, other, false)
+	rejection(SetToken, Token{Name: "nobody", Role: RoleRead}, true)
+	rejection(RevokeToken, Token{Name: "nobody"}, true)
 	for _, bad := range []func(*Token){
 		func(t *Token) { t.Name = "a b" }, func(t *Token) { t.Role = "king" }, func(t *Token) { t.SKUPrefix = " " }, func(t *Token) { t.Limit = -1 },
 		func(t *Token) { t.Hash = t.Hash[1:] },
 	} {
-		token := someToken("bad")
+		token := sampleToken("bad")
 		bad(&token)
-		refused(NewToken, token, false)
+		rejection(NewToken, token, false)
 	}
 	must(RevokeToken, Token{Name: "shop"})
-	boss := someToken("boss")
+	boss := sampleToken("boss")
 	boss.Role = RoleAdmin
 	must(NewToken, boss)
-	refused(RevokeToken, boss, false) // two who revoke each other would leave nobody
-	refused(SetToken, Token{Name: "boss", Role: RoleSell}, false)
+	rejection(RevokeToken, boss, false) // two who revoke each other would leave nobody
+	rejection(SetToken, Token{Name: "boss", Role: RoleSell}, false)
 	for len(c.Tokens) < MaxTokens {
-		c.Tokens = append(c.Tokens, someToken(fmt.Sprintf("z%04d", len(c.Tokens))))
+		c.Tokens = append(c.Tokens, sampleToken(fmt.Sprintf("z%04d", len(c.Tokens))))
 	}
-	refused(NewToken, someToken("y"), false)
+	rejection(NewToken, sampleToken("y"), false)
 	if size := len(c.Record()); size > 200_000 {
 		t.Errorf("with so many tokens the cluster has %d bytes", size)
 	}
 }
 
-// stranger is a process that has no certificate, where one is expected.
-type stranger struct{}
+// unauthenticatedConn is a process that has no certificate, where one is expected.
+type unauthenticatedConn struct{}
 
-func (stranger) CheckNode(string) error { return nil }
-func (stranger) Unproven() bool         { return true }
+func (unauthenticatedConn) CheckNode(string) error { return nil }
+func (unauthenticatedConn) Unproven() bool         { return true }
 
-// TestStrangersChangeNoTokens: while a cluster turns secure nobody makes a token that stays.
-func TestStrangersChangeNoTokens(t *testing.T) {
-	a := newAgreement(twoNodes(), someCluster().Members[0], someCluster())
-	a.make = func(_ context.Context, by Change) (*Cluster, error) { return a.cluster.Changed(by) }
+// TestTokenChangesRequireCertificate: while a cluster turns secure nobody makes a token that stays.
+func TestTokenChangesRequireCertificate(t *testing.T) {
+	a := newBootstrap(twoNodeConfig(), sampleCluster().Members[0], sampleCluster())
+	a.changeHandler = func(_ context.Context, change Change) (*Cluster, error) { return a.cluster.Changed(change) }
 	for _, op := range []Op{NewToken, SetToken, RevokeToken} {
-		_, err := a.change(WithCaller(t.Context(), stranger{}), Change{Op: op, Token: someToken("shop")})
-		if _, refused := errors.AsType[*RefusedError](err); !refused || !strings.Contains(err.Error(), "--certs") {
+		_, err := a.handleChange(WithCaller(t.Context(), unauthenticatedConn{}), Change{Op: op, Token: sampleToken("shop")})
+		if _, rejection := errors.AsType[*RefusedError](err); !rejection || !strings.Contains(err.Error(), "--certs") {
 			t.Errorf("%s: %v", op, err)
 		}
 	}
-	for _, by := range []Change{{Op: NewToken, Token: someToken("shop")}, {Op: Drain, Node: "a"}} {
+	for _, change := range []Change{{Op: NewToken, Token: sampleToken("shop")}, {Op: Drain, Node: "a"}} {
 		ctx := t.Context()
-		if by.Op == Drain {
-			ctx = WithCaller(ctx, stranger{})
+		if change.Op == Drain {
+			ctx = WithCaller(ctx, unauthenticatedConn{})
 		}
-		if _, err := a.change(ctx, by); err != nil {
-			t.Errorf("%s: %v", by.Op, err)
+		if _, err := a.handleChange(ctx, change); err != nil {
+			t.Errorf("%s: %v", change.Op, err)
 		}
 	}
 }
@@ -101,16 +101,16 @@ func TestStrangersChangeNoTokens(t *testing.T) {
 // TestDocumentFixtures: nodes of other versions understand what is asked and answered.
 func TestDocumentFixtures(t *testing.T) {
 	formattest.Documents[struct {
-		Introduction introduction
-		Reply        reply
+		Introduction helloMessage
+		Reply        response
 		Change       Change
-		LookUp       lookUp
+		LookUp       clusterRequest
 	}](t, "documents")
 }
 
-// TestChangeOnItsWay: a change arrives at the node that makes it, but for what only that node may want.
-func TestChangeOnItsWay(t *testing.T) {
-	want := Change{Op: NewToken, Node: "a", Shard: 3, Member: someCluster().Members[1], Token: someToken("shop"), Format: 9}
+// TestChangeEncodingOmitsSecret: a change arrives at the node that makes it, but for what only that node may want.
+func TestChangeEncodingOmitsSecret(t *testing.T) {
+	want := Change{Op: NewToken, Node: "a", Shard: 3, Member: sampleCluster().Members[1], Token: sampleToken("shop"), Format: 9}
 	sent := want
 	sent.secret = "s"
 	b, err := peerhttp.Encode(sent)

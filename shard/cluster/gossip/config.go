@@ -53,8 +53,8 @@ func DefaultTiming() Timing {
 	return Timing{Probe: time.Second, Gossip: 200 * time.Millisecond, Rejoin: 10 * time.Second}
 }
 
-// nodes are the cluster's nodes, if they are known.
-func (c *Config) nodes() map[string]string {
+// knownNodes are the cluster's nodes, if they are known.
+func (c *Config) knownNodes() map[string]string {
 	if c.Nodes == nil {
 		return nil
 	}
@@ -63,8 +63,8 @@ func (c *Config) nodes() map[string]string {
 
 func (c *Config) validate() error {
 	switch {
-	case c.Cluster == "" || len(c.Cluster) > maxLabel:
-		return fmt.Errorf("gossip requires a cluster ID of 1 to %d bytes", maxLabel)
+	case c.Cluster == "" || len(c.Cluster) > maxLabelLen:
+		return fmt.Errorf("gossip requires a cluster ID of 1 to %d bytes", maxLabelLen)
 	case c.Facts.ID == "" || c.Facts.Role != Node && c.Facts.Role != Router:
 		return errors.New("gossip requires a member ID and role")
 	case c.Port == nil || c.Log == nil:
@@ -79,5 +79,5 @@ func (c *Config) validate() error {
 	return err
 }
 
-// maxLabel is memberlist's limit for a label.
-const maxLabel = 255
+// maxLabelLen is memberlist's limit for a label.
+const maxLabelLen = 255

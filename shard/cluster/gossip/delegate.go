@@ -14,11 +14,11 @@ import (
 // maxClaims limits the claims in a message: one per possible shard.
 const maxClaims = 1024
 
-// maxClaimLen limits their average length, and maxClaimNode a node's ID, of which JSON may
+// maxClaimLen limits their average length, and maxClaimNodeIDLen a node's ID, of which JSON may
 // write each byte as six.
 const (
-	maxClaimLen  = 512
-	maxClaimNode = 64
+	maxClaimLen       = 512
+	maxClaimNodeIDLen = 64
 )
 
 // delegate has the callbacks of memberlist. They must neither block nor call memberlist.
@@ -34,29 +34,29 @@ var (
 func (d *delegate) NodeMeta(int) []byte {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.meta
+	return d.encodedMeta
 }
 
 // NotifyMsg implements memberlist.Delegate.
-func (d *delegate) NotifyMsg(b []byte) { d.take(b) }
+func (d *delegate) NotifyMsg(b []byte) { d.receiveClaims(b) }
 
 // MergeRemoteState implements memberlist.Delegate.
-func (d *delegate) MergeRemoteState(b []byte, _ bool) { d.take(b) }
+func (d *delegate) MergeRemoteState(b []byte, _ bool) { d.receiveClaims(b) }
 
-func (d *delegate) take(b []byte) {
+func (d *delegate) receiveClaims(b []byte) {
 	if len(b) == 0 {
 		return
 	}
 	var claims []Claim
-	if len(b) > maxClaims*maxClaimLen || json.Unmarshal(b, &claims) != nil || len(claims) > maxClaims || slices.ContainsFunc(claims, Claim.odd) {
-		d.metrics.refused.WithLabelValues(refusedClaims).Inc()
+	if len(b) > maxClaims*maxClaimLen || json.Unmarshal(b, &claims) != nil || len(claims) > maxClaims || slices.ContainsFunc(claims, Claim.isInvalid) {
+		d.metrics.rejected.WithLabelValues(rejectedClaims).Inc()
 		return
 	}
-	(*Membership)(d).learn(claims)
+	(*Membership)(d).mergeClaims(claims)
 }
 
-// odd reports whether no member would make this claim.
-func (c Claim) odd() bool { return c.Shard >= maxClaims || len(c.Node) > maxClaimNode }
+// isInvalid reports whether no member would make this claim.
+func (c Claim) isInvalid() bool { return c.Shard >= maxClaims || len(c.Node) > maxClaimNodeIDLen }
 
 // GetBroadcasts implements memberlist.Delegate.
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
@@ -93,64 +93,64 @@ func (b claimBroadcast) Message() []byte { return b.encoded }
 func (b claimBroadcast) Finished() {}
 
 // NotifyJoin implements memberlist.EventDelegate.
-func (d *delegate) NotifyJoin(n *memberlist.Node) { d.hear(n, Alive) }
+func (d *delegate) NotifyJoin(n *memberlist.Node) { d.recordMember(n, Alive) }
 
 // NotifyUpdate implements memberlist.EventDelegate.
-func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.hear(n, Alive) }
+func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.recordMember(n, Alive) }
 
 // NotifyLeave implements memberlist.EventDelegate.
-func (d *delegate) NotifyLeave(n *memberlist.Node) { d.hear(n, Dead) }
+func (d *delegate) NotifyLeave(n *memberlist.Node) { d.recordMember(n, Dead) }
 
-func (d *delegate) hear(n *memberlist.Node, state State) {
-	facts, err := decodeFacts(n.Meta)
-	started, ok := startOf(n.Name)
+func (d *delegate) recordMember(n *memberlist.Node, state State) {
+	memberMeta, err := decodeMeta(n.Meta)
+	started, ok := parseStartTime(n.Name)
 	if err != nil || !ok {
 		return // refused by NotifyAlive
 	}
-	if state == Dead && facts.Leaving {
+	if state == Dead && memberMeta.Leaving {
 		state = Departed
 	}
-	(*Membership)(d).note(Member{
-		Facts: facts, Gossip: addressOf(n), State: state, Since: time.Now(), Started: time.Unix(0, started), name: n.Name,
+	(*Membership)(d).updateMember(Member{
+		Facts: memberMeta, Gossip: addressOf(n), State: state, Since: time.Now(), Started: time.Unix(0, started), name: n.Name,
 	})
 }
 
 // NotifyAlive implements memberlist.AliveDelegate. It rejects members that do not belong to
 // the cluster.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
-	facts, err := decodeFacts(n.Meta)
+	memberMeta, err := decodeMeta(n.Meta)
 	if err == nil {
-		if _, ok := startOf(n.Name); !ok {
+		if _, ok := parseStartTime(n.Name); !ok {
 			err = errors.New("invalid member name")
 		} else {
-			err = d.cfg.admits(&facts)
+			err = d.cfg.checkMember(&memberMeta)
 		}
 	}
 	if err != nil {
-		d.metrics.refused.WithLabelValues(refusedMember).Inc()
+		d.metrics.rejected.WithLabelValues(rejectedMember).Inc()
 		return fmt.Errorf("rejected member %s at %s: %w", n.Name, addressOf(n), err)
 	}
 	return nil
 }
 
-// admits returns an error if a member with these facts does not belong to the cluster.
-func (c *Config) admits(f *Facts) error {
+// checkMember returns an error if a member with these facts does not belong to the cluster.
+func (c *Config) checkMember(meta *Facts) error {
 	switch {
-	case f.Role != Node && f.Role != Router:
-		return fmt.Errorf("unknown role %q", f.Role)
-	case f.Role == Router:
+	case meta.Role != Node && meta.Role != Router:
+		return fmt.Errorf("unknown role %q", meta.Role)
+	case meta.Role == Router:
 		return nil
-	case f.Fingerprint != "" && c.Facts.Fingerprint != "" && f.Fingerprint != c.Facts.Fingerprint:
-		return fmt.Errorf("node %q has %s, but the cluster has %s", f.ID, f.Fingerprint, c.Facts.Fingerprint)
+	case meta.Fingerprint != "" && c.Facts.Fingerprint != "" && meta.Fingerprint != c.Facts.Fingerprint:
+		return fmt.Errorf("node %q has %s, but the cluster has %s", meta.ID, meta.Fingerprint, c.Facts.Fingerprint)
 	case c.Nodes == nil:
 		return nil
 	}
-	incarnation, known := c.Nodes()[f.ID]
+	incarnation, known := c.Nodes()[meta.ID]
 	if !known {
-		return fmt.Errorf("node %q is not a cluster member", f.ID)
+		return fmt.Errorf("node %q is not a cluster member", meta.ID)
 	}
-	if incarnation != f.Incarnation {
-		return fmt.Errorf("node %q is registered with data directory identity %s…, but this process has %s…: the node's data was lost or replaced, or two nodes use the same ID", f.ID, incarnation, f.Incarnation)
+	if incarnation != meta.Incarnation {
+		return fmt.Errorf("node %q is registered with data directory identity %s…, but this process has %s…: the node's data was lost or replaced, or two nodes use the same ID", meta.ID, incarnation, meta.Incarnation)
 	}
 	return nil
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 )
 
-// TestOddClaims receives claims that no member makes. They must be counted and
+// TestInvalidClaimsAreDropped receives claims that no member makes. They must be counted and
 // dropped, or this member's own messages would grow until others reject them.
-func TestOddClaims(t *testing.T) {
-	long := strings.Repeat("n", maxClaimNode)
+func TestInvalidClaimsAreDropped(t *testing.T) {
+	long := strings.Repeat("n", maxClaimNodeIDLen)
 	for name, tt := range map[string]struct {
 		message []byte
 		want    int // claims that are kept
@@ -23,9 +23,9 @@ func TestOddClaims(t *testing.T) {
 		"too long to read": {[]byte(`[` + strings.Repeat(" ", maxClaims*maxClaimLen) + `]`), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := alone()
+			m := newOfflineMember()
 			(*delegate)(m).MergeRemoteState(tt.message, false)
-			refused := int(testutil.ToFloat64(m.metrics.refused.WithLabelValues(refusedClaims)))
+			refused := int(testutil.ToFloat64(m.metrics.rejected.WithLabelValues(rejectedClaims)))
 			if got := len(m.View().Leaders); got != tt.want || refused == tt.want {
 				t.Errorf("%d claims are kept, want %d; %d messages were refused", got, tt.want, refused)
 			}
@@ -34,7 +34,7 @@ func TestOddClaims(t *testing.T) {
 	// The largest set of claims must fit the receiver's limit.
 	all := make([]Claim, maxClaims)
 	for i := range all {
-		all[i] = Claim{Shard: uint16(i), Term: 1<<64 - 1, Node: strings.Repeat("<", maxClaimNode)}
+		all[i] = Claim{Shard: uint16(i), Term: 1<<64 - 1, Node: strings.Repeat("<", maxClaimNodeIDLen)}
 	}
 	if b, err := json.Marshal(all); err != nil || len(b) > maxClaims*maxClaimLen {
 		t.Errorf("%d bytes, %v", len(b), err)

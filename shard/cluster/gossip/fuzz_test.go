@@ -17,65 +17,65 @@ import (
 
 // Memory limits for facts and greetings, which are short. Up to 10 KiB were measured, most
 // of it once per type.
-const shortPerByte, shortAlways = 16, 32 << 10
+const shortPerByte, shortOverhead = 16, 32 << 10
 
-// FuzzFacts: facts are rejected, or equal after encoding and decoding.
-func FuzzFacts(f *testing.F) {
+// FuzzMeta: facts are rejected, or equal after encoding and decoding.
+func FuzzMeta(f *testing.F) {
 	f.Add([]byte(`{"i":"a","r":"node","n":"x","f":"3 shards","p":"h:1","z":"z","d":true}`))
 	f.Add([]byte(`{"i":""}`))
 	f.Add([]byte(`[]`))
 	f.Add([]byte(strings.Repeat("[", 2*MaxFacts)))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var facts Facts
+		var memberMeta Facts
 		var err error
-		fuzzing.InProportion(t, b, shortPerByte, shortAlways, func() { facts, err = decodeFacts(b) })
+		fuzzing.InProportion(t, b, shortPerByte, shortOverhead, func() { memberMeta, err = decodeMeta(b) })
 		if err != nil {
 			return
 		}
-		again, err := facts.encode()
+		again, err := memberMeta.encode()
 		if err != nil {
 			return // a text can take more room with its escapes
 		}
-		if got, err := decodeFacts(again); err != nil || got != facts {
-			t.Errorf("%+v became %+v, %v", facts, got, err)
+		if got, err := decodeMeta(again); err != nil || got != memberMeta {
+			t.Errorf("%+v became %+v, %v", memberMeta, got, err)
 		}
 	})
 }
 
-// FuzzGreeting: a greeting must not exceed its limit.
-func FuzzGreeting(f *testing.F) {
+// FuzzHandshake: a greeting must not exceed its limit.
+func FuzzHandshake(f *testing.F) {
 	f.Add([]byte("\x00\x02{}"))
 	f.Add([]byte("\xff\xff{}"))
 	f.Add([]byte{0, 20, '{'})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var h hello
+		var h handshakeMessage
 		var err error
-		fuzzing.InProportion(t, b, shortPerByte, shortAlways, func() { h, err = readHello(bytes.NewReader(b)) })
+		fuzzing.InProportion(t, b, shortPerByte, shortOverhead, func() { h, err = readHandshake(bytes.NewReader(b)) })
 		if err != nil {
 			return
 		}
 		var out bytes.Buffer
-		if err := writeHello(&out, h); err != nil {
+		if err := writeHandshake(&out, h); err != nil {
 			return
 		}
-		if _, err := readHello(&out); err != nil {
+		if _, err := readHandshake(&out); err != nil {
 			t.Errorf("%+v can't be read again: %v", h, err)
 		}
 	})
 }
 
-// alone is a member without a port, for tests that call its methods.
-func alone() *Membership {
-	m := &Membership{cfg: node("a"), news: make(chan struct{})}
+// newOfflineMember is a member without a port, for tests that call its methods.
+func newOfflineMember() *Membership {
+	m := &Membership{cfg: nodeConfig("a"), viewChanged: make(chan struct{})}
 	m.view.Store(new(View))
 	m.metrics = newMetrics(nil, m.View)
-	m.queue.RetransmitMult, m.queue.NumNodes = retransmits, func() int { return len(m.cfg.nodes()) }
+	m.queue.RetransmitMult, m.queue.NumNodes = retransmitMultiplier, func() int { return len(m.cfg.knownNodes()) }
 	return m
 }
 
 // Memory limits for claims: an empty one is three bytes, and becomes a struct in a growing
 // list; new ones are encoded and queued. That took 38 bytes per byte.
-const claimsPerByte, claimsAlways = 128, 64 << 10
+const claimsPerByte, claimsOverhead = 128, 64 << 10
 
 // FuzzClaims: claims are rejected, or another member that gets them from this one knows the
 // same.
@@ -91,8 +91,8 @@ func FuzzClaims(f *testing.F) {
 	f.Add(encodeClaims(all))
 	f.Add([]byte("[" + strings.Repeat("{},", 5*maxClaims) + "{}]"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		m, other := alone(), alone()
-		fuzzing.InProportion(t, b, claimsPerByte, claimsAlways, func() { (*delegate)(m).NotifyMsg(b) })
+		m, other := newOfflineMember(), newOfflineMember()
+		fuzzing.InProportion(t, b, claimsPerByte, claimsOverhead, func() { (*delegate)(m).NotifyMsg(b) })
 		leaders := m.View().Leaders
 		if !slices.IsSortedFunc(leaders, func(a, b Claim) int { return int(a.Shard) - int(b.Shard) }) || len(leaders) > maxClaims {
 			t.Errorf("%q: %+v", b, leaders)
@@ -110,10 +110,10 @@ func FuzzMember(f *testing.F) {
 	f.Add("router/r@-1", []byte(`{"i":"r","r":"router","l":true}`))
 	f.Add("@", []byte(`{"i":"b","r":"node","n":"inc-c"}`))
 	f.Fuzz(func(t *testing.T, name string, meta []byte) {
-		m := alone()
+		m := newOfflineMember()
 		d, n := (*delegate)(m), &memberlist.Node{Name: name, Addr: net.IPv4(127, 0, 0, 1), Port: 8403, Meta: meta}
 		var err error
-		fuzzing.InProportion(t, slices.Concat([]byte(name), meta), shortPerByte, shortAlways, func() {
+		fuzzing.InProportion(t, slices.Concat([]byte(name), meta), shortPerByte, shortOverhead, func() {
 			if err = d.NotifyAlive(n); err == nil {
 				d.NotifyJoin(n)
 			}
@@ -134,7 +134,7 @@ func FuzzMember(f *testing.F) {
 
 // Memory limits for keys: a file is copied, split and decoded; an empty line is one byte,
 // and becomes a string of sixteen. That took 20 bytes per byte.
-const keysPerByte, keysAlways = 64, 32 << 10
+const keysPerByte, keysOverhead = 64, 32 << 10
 
 // FuzzKeys: a key file gives an error that reveals no key, or keys that are equal when
 // written and read again.
@@ -149,7 +149,7 @@ func FuzzKeys(f *testing.F) {
 	f.Fuzz(func(t *testing.T, content []byte) {
 		var keys *Keys
 		var err error
-		fuzzing.InProportion(t, content, keysPerByte, keysAlways, func() { keys, err = parseKeys(content) })
+		fuzzing.InProportion(t, content, keysPerByte, keysOverhead, func() { keys, err = parseKeys(content) })
 		if err != nil {
 			return
 		}

@@ -21,7 +21,7 @@ type Keys struct {
 	ring *memberlist.Keyring
 }
 
-const keyForm = "a key is 16, 24 or 32 random bytes in base64; generate one with `head -c 32 /dev/urandom | base64`"
+const keyFormatHint = "a key is 16, 24 or 32 random bytes in base64; generate one with `head -c 32 /dev/urandom | base64`"
 
 // ReadKeys reads a file with one key per line, the one for encryption first. Empty lines
 // and those that begin with # are ignored. Others must not be able to read the file; its
@@ -133,11 +133,11 @@ const keyBytes = 32
 // KeyName returns a name for a key that does not reveal it.
 func KeyName(key []byte) string {
 	sum := sha256.Sum256(key)
-	return hex.EncodeToString(sum[:nameBytes])
+	return hex.EncodeToString(sum[:keyNameBytes])
 }
 
-// nameBytes is enough to distinguish a few keys.
-const nameBytes = 4
+// keyNameBytes is enough to distinguish a few keys.
+const keyNameBytes = 4
 
 func parseKeys(content []byte) (*Keys, error) {
 	var all [][]byte
@@ -153,7 +153,7 @@ func parseKeys(content []byte) (*Keys, error) {
 		all = append(all, key)
 	}
 	if len(all) == 0 {
-		return nil, errors.New("no key found: " + keyForm)
+		return nil, errors.New("no key found: " + keyFormatHint)
 	}
 	return NewKeys(all...)
 }
@@ -162,7 +162,7 @@ func parseKeys(content []byte) (*Keys, error) {
 func parseKey(text string) ([]byte, error) {
 	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || memberlist.ValidateKey(key) != nil {
-		return nil, errors.New("invalid key: " + keyForm)
+		return nil, errors.New("invalid key: " + keyFormatHint)
 	}
 	return key, nil
 }

@@ -17,67 +17,67 @@ const (
 	logBurst = 20
 )
 
-// gossipLog receives memberlist's log. It counts the lines about rejected messages, and
+// logAdapter receives memberlist's log. It counts the lines about rejected messages, and
 // limits how many are logged.
-type gossipLog struct {
-	to      *slog.Logger
+type logAdapter struct {
+	logger  *slog.Logger
 	metrics *metrics
 	limit   *rate.Limiter
 }
 
-func newGossipLog(to *slog.Logger, m *metrics) *gossipLog {
-	return &gossipLog{to: to, metrics: m, limit: rate.NewLimiter(logRate, logBurst)}
+func newLogAdapter(logger *slog.Logger, m *metrics) *logAdapter {
+	return &logAdapter{logger: logger, metrics: m, limit: rate.NewLimiter(logRate, logBurst)}
 }
 
-func (l *gossipLog) std() *log.Logger { return log.New(l, "", 0) }
+func (l *logAdapter) stdLogger() *log.Logger { return log.New(l, "", 0) }
 
-// levels maps the prefixes of memberlist's lines to levels here. Its errors are usually
+// logLevelByPrefix maps the prefixes of memberlist's lines to levels here. Its errors are usually
 // faults of others.
-var levels = map[string]slog.Level{
+var logLevelByPrefix = map[string]slog.Level{
 	"[DEBUG]": slog.LevelDebug, "[INFO]": slog.LevelDebug, "[WARN]": slog.LevelInfo, "[ERR]": slog.LevelInfo, "[ERROR]": slog.LevelInfo,
 }
 
-// strange maps parts of lines about rejected messages to the reason.
-var strange = []struct{ part, reason string }{
-	{"crypt", refusedSealed},
-	{" label", refusedLabel},
-	{"Failed to decode", refusedMessage},
-	{"Failed to decompress", refusedMessage},
-	{"Failed to read", refusedMessage},
-	{"ailed to receive", refusedMessage},
-	{"nvalid", refusedMessage},
-	{"missing message", refusedMessage},
-	{"not supported", refusedMessage},
-	{"too short", refusedMessage},
-	{"truncated", refusedMessage},
-	{"size is", refusedMessage},
+// rejectionPatterns maps parts of lines about rejected messages to the reason.
+var rejectionPatterns = []struct{ part, reason string }{
+	{"crypt", rejectedEncryption},
+	{" label", rejectedLabel},
+	{"Failed to decode", rejectedMessage},
+	{"Failed to decompress", rejectedMessage},
+	{"Failed to read", rejectedMessage},
+	{"ailed to receive", rejectedMessage},
+	{"nvalid", rejectedMessage},
+	{"missing message", rejectedMessage},
+	{"not supported", rejectedMessage},
+	{"too short", rejectedMessage},
+	{"truncated", rejectedMessage},
+	{"size is", rejectedMessage},
 }
 
-// routine are parts of lines that come whenever a member is restarted or down.
-var routine = []string{"unexpected node", "Refuting", "TCP ping", "UDP ping", "Push/Pull with", "Failed to send"}
+// routinePatterns are parts of lines that come whenever a member is restarted or down.
+var routinePatterns = []string{"unexpected node", "Refuting", "TCP ping", "UDP ping", "Push/Pull with", "Failed to send"}
 
 // Write implements io.Writer.
-func (l *gossipLog) Write(line []byte) (int, error) {
+func (l *logAdapter) Write(line []byte) (int, error) {
 	text := strings.TrimSpace(string(line))
 	head, rest, _ := strings.Cut(text, " ")
-	level, ok := levels[head]
+	level, ok := logLevelByPrefix[head]
 	if !ok {
 		level, rest = slog.LevelDebug, text
 	}
-	if level > slog.LevelDebug && !l.rejected(rest) && slices.ContainsFunc(routine, func(part string) bool { return strings.Contains(rest, part) }) {
+	if level > slog.LevelDebug && !l.countRejection(rest) && slices.ContainsFunc(routinePatterns, func(part string) bool { return strings.Contains(rest, part) }) {
 		level = slog.LevelDebug
 	}
 	if level == slog.LevelDebug || l.limit.Allow() {
-		l.to.Log(context.Background(), level, strings.TrimPrefix(rest, "memberlist: "))
+		l.logger.Log(context.Background(), level, strings.TrimPrefix(rest, "memberlist: "))
 	}
 	return len(line), nil
 }
 
-// rejected counts a line about a rejected message, and reports whether it is one.
-func (l *gossipLog) rejected(text string) bool {
-	for _, s := range strange {
+// countRejection counts a line about a rejected message, and reports whether it is one.
+func (l *logAdapter) countRejection(text string) bool {
+	for _, s := range rejectionPatterns {
 		if strings.Contains(text, s.part) {
-			l.metrics.refused.WithLabelValues(s.reason).Inc()
+			l.metrics.rejected.WithLabelValues(s.reason).Inc()
 			return true
 		}
 	}

@@ -25,22 +25,22 @@ const announceRounds = 2
 // Goroutines from Start to Close: memberlist's own, one that reads from the port
 // (transport.go), and one that searches for missing members (rejoin.go).
 type Membership struct {
-	cfg     Config
-	name    string
-	list    *memberlist.Memberlist
-	port    *transport
-	queue   memberlist.TransmitLimitedQueue
-	metrics *metrics
-	log     *gossipLog
-	stop    context.CancelFunc
-	done    sync.WaitGroup
+	cfg       Config
+	name      string
+	list      *memberlist.Memberlist
+	transport *transport
+	queue     memberlist.TransmitLimitedQueue
+	metrics   *metrics
+	log       *logAdapter
+	stop      context.CancelFunc
+	done      sync.WaitGroup
 
-	view atomic.Pointer[View]
-	mu   sync.Mutex // guards the following fields, and writes of view
-	now  Facts      // as published
-	meta []byte     // now, encoded
-	meet []string   // addresses to try for members
-	news chan struct{}
+	view        atomic.Pointer[View]
+	mu          sync.Mutex // guards the following fields, and writes of view
+	localMeta   Facts      // as published
+	encodedMeta []byte     // now, encoded
+	seedAddrs   []string   // addresses to try for members
+	viewChanged chan struct{}
 }
 
 // Start joins the gossip, and searches for other members in the background. It fails if the
@@ -56,40 +56,40 @@ func Start(cfg Config) (*Membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Membership{cfg: cfg, name: memberName(cfg.Facts.Role, cfg.Facts.ID, time.Now().UnixNano()), now: cfg.Facts, meta: meta, meet: cfg.Join, news: make(chan struct{})}
+	m := &Membership{cfg: cfg, name: memberName(cfg.Facts.Role, cfg.Facts.ID, time.Now().UnixNano()), localMeta: cfg.Facts, encodedMeta: meta, seedAddrs: cfg.Join, viewChanged: make(chan struct{})}
 	m.view.Store(new(View))
 	m.metrics = newMetrics(cfg.Metrics, m.View)
-	m.log = newGossipLog(cfg.Log, m.metrics)
-	m.queue = memberlist.TransmitLimitedQueue{RetransmitMult: retransmits, NumNodes: m.living}
-	m.port = newTransport(&m.cfg, m.answer, m.metrics)
-	if m.list, err = memberlist.Create(m.settings()); err != nil {
-		_ = m.port.Shutdown() // the first error matters more
+	m.log = newLogAdapter(cfg.Log, m.metrics)
+	m.queue = memberlist.TransmitLimitedQueue{RetransmitMult: retransmitMultiplier, NumNodes: m.countAlive}
+	m.transport = newTransport(&m.cfg, m.serveHandshake, m.metrics)
+	if m.list, err = memberlist.Create(m.memberlistConfig()); err != nil {
+		_ = m.transport.Shutdown() // the first error matters more
 		return nil, fmt.Errorf("start gossip on %s: %w", cfg.Port.addr(), err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	m.stop = cancel
-	m.done.Go(func() { m.lookForOthers(ctx) })
+	m.done.Go(func() { m.rejoinLoop(ctx) })
 	return m, nil
 }
 
 // retransmits, times the logarithm of the number of members, is how often a message is
 // passed on.
-const retransmits = 4
+const retransmitMultiplier = 4
 
-// settings returns the configuration of memberlist, based on its defaults for a local
+// memberlistConfig returns the configuration of memberlist, based on its defaults for a local
 // network.
-func (m *Membership) settings() *memberlist.Config {
+func (m *Membership) memberlistConfig() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name, c.Label = m.name, m.cfg.Cluster
-	c.Transport = m.port
-	c.AdvertiseAddr, c.AdvertisePort = m.advertised()
-	c.BindPort = m.port.addr().Port
+	c.Transport = m.transport
+	c.AdvertiseAddr, c.AdvertisePort = m.advertisedAddr()
+	c.BindPort = m.transport.addr().Port
 	c.ProbeInterval, c.ProbeTimeout = m.cfg.Timing.Probe, m.cfg.Timing.Probe/2
 	c.GossipInterval = m.cfg.Timing.Gossip
 	c.TCPTimeout = joinTimeout
 	c.EnableCompression = false // messages are small, and outsiders could send compressed bombs
 	c.Delegate, c.Events, c.Alive = (*delegate)(m), (*delegate)(m), (*delegate)(m)
-	c.Logger = m.log.std()
+	c.Logger = m.log.stdLogger()
 	for _, p := range m.cfg.Allow {
 		c.CIDRsAllowed = append(c.CIDRsAllowed, net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())})
 	}
@@ -99,11 +99,11 @@ func (m *Membership) settings() *memberlist.Config {
 	return c
 }
 
-// advertised is the address for other members; "" lets memberlist choose one.
-func (m *Membership) advertised() (ip string, port int) {
+// advertisedAddr is the address for other members; "" lets memberlist choose one.
+func (m *Membership) advertisedAddr() (ip string, port int) {
 	addr, err := netip.ParseAddrPort(m.cfg.Advertise)
 	if err != nil { // it is empty, or has no port
-		return m.cfg.Advertise, m.port.addr().Port
+		return m.cfg.Advertise, m.transport.addr().Port
 	}
 	return addr.Addr().String(), int(addr.Port())
 }
@@ -123,7 +123,7 @@ func (m *Membership) Close() error {
 
 // Addr is the address of the gossip port for other members.
 func (m *Membership) Addr() string {
-	ip, port, _ := m.port.FinalAdvertiseAddr(m.advertised()) // it worked at the start
+	ip, port, _ := m.transport.FinalAdvertiseAddr(m.advertisedAddr()) // it worked at the start
 	return net.JoinHostPort(ip.String(), strconv.Itoa(port))
 }
 
@@ -135,18 +135,18 @@ func (m *Membership) View() *View { return m.view.Load() }
 func (m *Membership) Changed() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.news
+	return m.viewChanged
 }
 
 // Update changes the published facts, except ID and role. change runs under a lock that memberlist's
 // callbacks take too: it must not wait for anything.
 func (m *Membership) Update(change func(*Facts)) error {
 	m.mu.Lock()
-	facts := m.now
-	change(&facts)
-	meta, err := facts.encode()
+	memberMeta := m.localMeta
+	change(&memberMeta)
+	meta, err := memberMeta.encode()
 	if err == nil {
-		m.now, m.meta = facts, meta
+		m.localMeta, m.encodedMeta = memberMeta, meta
 	}
 	m.mu.Unlock()
 	if err != nil {
@@ -160,14 +160,14 @@ func (m *Membership) Update(change func(*Facts)) error {
 func (m *Membership) Meet(addrs ...string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.meet = append(slices.Clone(m.meet), addrs...)
+	m.seedAddrs = append(slices.Clone(m.seedAddrs), addrs...)
 }
 
 // seeds returns the addresses to try for members.
 func (m *Membership) seeds() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.meet
+	return m.seedAddrs
 }
 
 // Lead announces that this node leads shards in their terms. Losing a leadership needs no
@@ -176,25 +176,25 @@ func (m *Membership) Lead(claims ...Claim) {
 	for i := range claims {
 		claims[i].Node = m.cfg.Facts.ID
 	}
-	m.learn(claims)
+	m.mergeClaims(claims)
 }
 
-// learn processes claims and passes on the new ones.
-func (m *Membership) learn(claims []Claim) {
+// mergeClaims processes claims and passes on the new ones.
+func (m *Membership) mergeClaims(claims []Claim) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	next, fresh := m.View().claimed(claims)
+	next, fresh := m.View().withClaims(claims)
 	m.publish(next)
 	for _, c := range fresh { // under the lock: an older claim must not replace a newer one in the queue
 		m.queue.QueueBroadcast(claimBroadcast{c, encodeClaims([]Claim{c})})
 	}
 }
 
-// note updates a member.
-func (m *Membership) note(member Member) {
+// updateMember updates a member.
+func (m *Membership) updateMember(member Member) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.publish(m.View().with(member))
+	m.publish(m.View().withMember(member))
 }
 
 // publish stores a view unless it is nil. The caller holds mu.
@@ -203,12 +203,12 @@ func (m *Membership) publish(v *View) {
 		return
 	}
 	m.view.Store(v)
-	close(m.news)
-	m.news = make(chan struct{})
+	close(m.viewChanged)
+	m.viewChanged = make(chan struct{})
 }
 
-// living is the number of live members.
-func (m *Membership) living() int {
+// countAlive is the number of live members.
+func (m *Membership) countAlive() int {
 	v := m.View()
 	return len(v.Alive(Node)) + len(v.Alive(Router))
 }

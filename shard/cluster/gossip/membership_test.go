@@ -25,58 +25,58 @@ import (
 	"stockade/internal/sleep"
 )
 
-const cluster = "0123456789abcdef0123456789abcdef"
+const testClusterID = "0123456789abcdef0123456789abcdef"
 
-// quick is fast enough for tests and slow enough for a busy machine.
-var quick = Timing{Probe: 200 * time.Millisecond, Gossip: 20 * time.Millisecond, Rejoin: 300 * time.Millisecond}
+// testTiming is fast enough for tests and slow enough for a busy machine.
+var testTiming = Timing{Probe: 200 * time.Millisecond, Gossip: 20 * time.Millisecond, Rejoin: 300 * time.Millisecond}
 
-// patience limits waits; only failures take so long.
-const patience = 30 * time.Second
+// waitTimeout limits waits; only failures take so long.
+const waitTimeout = 30 * time.Second
 
-// logged is what was logged.
-type logged struct {
+// logBuffer is what was logged.
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (l *logged) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.Write(b)
 }
 
-func (l *logged) String() string {
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.String()
 }
 
-// party is a member under test.
-type party struct {
+// testMember is a member under test.
+type testMember struct {
 	*Membership
 	t        *testing.T
-	log      *logged
+	log      *logBuffer
 	registry *prometheus.Registry
 }
 
-// node is the configuration of a node of a cluster of a, b and c.
-func node(id string, join ...string) Config {
+// nodeConfig is the configuration of a node of a cluster of a, b and c.
+func nodeConfig(id string, join ...string) Config {
 	return Config{
 		Facts: Facts{
 			ID: id, Role: Node, Incarnation: "inc-" + id, Fingerprint: "3 shards",
 			Peer: id + ":8402",
 		},
-		Cluster: cluster, Nodes: func() map[string]string { return map[string]string{"a": "inc-a", "b": "inc-b", "c": "inc-c"} },
-		Join: join, Timing: quick,
+		Cluster: testClusterID, Nodes: func() map[string]string { return map[string]string{"a": "inc-a", "b": "inc-b", "c": "inc-c"} },
+		Join: join, Timing: testTiming,
 	}
 }
 
-// router is the configuration of a router.
-func router(id string, join ...string) Config {
-	return Config{Facts: Facts{ID: id, Role: Router}, Cluster: cluster, Join: join, Timing: quick}
+// routerConfig is the configuration of a router.
+func routerConfig(id string, join ...string) Config {
+	return Config{Facts: Facts{ID: id, Role: Router}, Cluster: testClusterID, Join: join, Timing: testTiming}
 }
 
-func open(t *testing.T, addr string) *Port {
+func openPort(t *testing.T, addr string) *Port {
 	t.Helper()
 	port, err := Listen(t.Context(), addr)
 	if err != nil {
@@ -85,25 +85,25 @@ func open(t *testing.T, addr string) *Port {
 	return port
 }
 
-func begin(t *testing.T, cfg Config) *party {
+func startMember(t *testing.T, cfg Config) *testMember {
 	t.Helper()
-	p := &party{t: t, log: new(logged), registry: prometheus.NewRegistry()}
+	p := &testMember{t: t, log: new(logBuffer), registry: prometheus.NewRegistry()}
 	cfg.Log = slog.New(slog.NewTextHandler(p.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	cfg.Metrics = p.registry
 	if cfg.Port == nil {
-		cfg.Port = open(t, "127.0.0.1:0")
+		cfg.Port = openPort(t, "127.0.0.1:0")
 	}
 	m, err := Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	p.Membership = m
-	t.Cleanup(p.vanish)
+	t.Cleanup(p.crash)
 	return p
 }
 
-// vanish stops a member without an announcement, like a crash.
-func (p *party) vanish() {
+// crash stops a member without an announcement, like a crash.
+func (p *testMember) crash() {
 	p.stop()
 	p.done.Wait()
 	if err := p.list.Shutdown(); err != nil {
@@ -111,10 +111,10 @@ func (p *party) vanish() {
 	}
 }
 
-// sees waits for a view.
-func (p *party) sees(what string, wanted func(*View) bool) {
+// waitForView waits for a view.
+func (p *testMember) waitForView(what string, wanted func(*View) bool) {
 	p.t.Helper()
-	timeout := time.After(patience)
+	timeout := time.After(waitTimeout)
 	for {
 		changed := p.Changed()
 		if wanted(p.View()) {
@@ -128,8 +128,8 @@ func (p *party) sees(what string, wanted func(*View) bool) {
 	}
 }
 
-// alive reports whether exactly these nodes and routers are alive.
-func alive(ids ...string) func(*View) bool {
+// exactlyAlive reports whether exactly these nodes and routers are alive.
+func exactlyAlive(ids ...string) func(*View) bool {
 	return func(v *View) bool {
 		var got []string
 		for _, m := range v.Members {
@@ -142,42 +142,42 @@ func alive(ids ...string) func(*View) bool {
 	}
 }
 
-// in reports whether a node is in a state.
-func in(id string, s State) func(*View) bool {
+// nodeInState reports whether a node is in a state.
+func nodeInState(id string, s State) func(*View) bool {
 	return func(v *View) bool { m, ok := v.Member(Node, id); return ok && m.State == s }
 }
 
-// three starts a cluster in which b and c know only a.
-func three(t *testing.T) (a, b, c *party) {
+// startThreeNodes starts a cluster in which b and c know only a.
+func startThreeNodes(t *testing.T) (a, b, c *testMember) {
 	t.Helper()
-	a = begin(t, node("a"))
-	last := node("c", a.Addr())
-	last.Port = open(t, "127.0.0.2:0") // it may come back at this port, which no connection takes there meanwhile
-	b, c = begin(t, node("b", a.Addr())), begin(t, last)
-	for _, p := range []*party{a, b, c} {
-		p.sees("all three", alive("a", "b", "c"))
+	a = startMember(t, nodeConfig("a"))
+	last := nodeConfig("c", a.Addr())
+	last.Port = openPort(t, "127.0.0.2:0") // it may come back at this port, which no connection takes there meanwhile
+	b, c = startMember(t, nodeConfig("b", a.Addr())), startMember(t, last)
+	for _, p := range []*testMember{a, b, c} {
+		p.waitForView("all three", exactlyAlive("a", "b", "c"))
 	}
 	return a, b, c
 }
 
 // TestMembersFindEachOther starting from one address, with their facts; so does a router.
 func TestMembersFindEachOther(t *testing.T) {
-	a, b, c := three(t)
-	if m, _ := c.View().Member(Node, "b"); m.Facts != b.facts() || m.Gossip != b.Addr() {
-		t.Errorf("c knows of b %+v at %s, and b is %+v at %s", m.Facts, m.Gossip, b.facts(), b.Addr())
+	a, b, c := startThreeNodes(t)
+	if m, _ := c.View().Member(Node, "b"); m.Facts != b.currentMeta() || m.Gossip != b.Addr() {
+		t.Errorf("c knows of b %+v at %s, and b is %+v at %s", m.Facts, m.Gossip, b.currentMeta(), b.Addr())
 	}
 	id, err := Discover(t.Context(), []string{b.Addr()})
-	if err != nil || id != cluster {
+	if err != nil || id != testClusterID {
 		t.Fatalf("discovered %q, %v", id, err)
 	}
-	r := begin(t, router("r1", b.Addr()))
-	for _, p := range []*party{a, b, c, r} {
-		p.sees("the router", alive("a", "b", "c", "r1"))
+	r := startMember(t, routerConfig("r1", b.Addr()))
+	for _, p := range []*testMember{a, b, c, r} {
+		p.waitForView("the router", exactlyAlive("a", "b", "c", "r1"))
 	}
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	a.sees("that b said goodbye", in("b", Departed))
+	a.waitForView("that b said goodbye", nodeInState("b", Departed))
 	if err := testutil.GatherAndCompare(a.registry, strings.NewReader(`
 # HELP stockade_gossip_members Known gossip members, by role and state: alive, left (shut down gracefully) or dead (not responding).
 # TYPE stockade_gossip_members gauge
@@ -192,22 +192,22 @@ stockade_gossip_members{role="router",state="left"} 0
 	}
 }
 
-// TestLeadersAreTold to all members, also to later ones; the highest term counts.
-func TestLeadersAreTold(t *testing.T) {
-	a, b, c := three(t)
+// TestLeaderClaimsSpread to all members, also to later ones; the highest term counts.
+func TestLeaderClaimsSpread(t *testing.T) {
+	a, b, c := startThreeNodes(t)
 	a.Lead(Claim{Shard: 0, Term: 2}, Claim{Shard: 1, Term: 5})
 	b.Lead(Claim{Shard: 1, Term: 4}) // a former leader that does not know yet
 	c.Lead(Claim{Shard: 2, Term: 1})
 	want := []Claim{{0, 2, "a"}, {1, 5, "a"}, {2, 1, "c"}}
 	led := func(v *View) bool { return slices.Equal(v.Leaders, want) }
-	late := begin(t, router("r", c.Addr()))
-	for _, p := range []*party{a, b, c, late} {
-		p.sees("who leads", led)
+	late := startMember(t, routerConfig("r", c.Addr()))
+	for _, p := range []*testMember{a, b, c, late} {
+		p.waitForView("who leads", led)
 	}
 	b.Lead(Claim{Shard: 1, Term: 6})
 	want[1] = Claim{1, 6, "b"}
-	for _, p := range []*party{a, b, c, late} {
-		p.sees("the new leader", led)
+	for _, p := range []*testMember{a, b, c, late} {
+		p.waitForView("the new leader", led)
 	}
 }
 
@@ -220,89 +220,89 @@ func (v *View) Member(role Role, id string) (Member, bool) {
 	return v.Members[i], true
 }
 
-// TestUpdateIsTold to the others.
-func TestUpdateIsTold(t *testing.T) {
-	a, b, _ := three(t)
+// TestMetaUpdateSpreads to the others.
+func TestMetaUpdateSpreads(t *testing.T) {
+	a, b, _ := startThreeNodes(t)
 	if err := b.Update(func(f *Facts) { f.Peer = "elsewhere:8402" }); err != nil {
 		t.Fatal(err)
 	}
-	a.sees("where b is", func(v *View) bool { m, _ := v.Member(Node, "b"); return m.Peer == "elsewhere:8402" && m.State == Alive })
+	a.waitForView("where b is", func(v *View) bool { m, _ := v.Member(Node, "b"); return m.Peer == "elsewhere:8402" && m.State == Alive })
 }
 
 // TestMovedNodeIsFound at its new address before the old one is considered dead.
 func TestMovedNodeIsFound(t *testing.T) {
-	a, b, c := three(t)
+	a, b, c := startThreeNodes(t)
 	old := c.Addr()
-	c.vanish()
-	moved := node("c", b.Addr())
+	c.crash()
+	moved := nodeConfig("c", b.Addr())
 	moved.Facts.Peer = "elsewhere:8402"
-	again := begin(t, moved)
-	for _, p := range []*party{a, b} {
-		p.sees("c elsewhere", func(v *View) bool {
+	again := startMember(t, moved)
+	for _, p := range []*testMember{a, b} {
+		p.waitForView("c elsewhere", func(v *View) bool {
 			m, _ := v.Member(Node, "c")
 			return m.State == Alive && m.Peer == "elsewhere:8402" && m.Gossip == again.Addr() && m.Gossip != old
 		})
 	}
-	a.sees("that all are there", alive("a", "b", "c"))
+	a.waitForView("that all are there", exactlyAlive("a", "b", "c"))
 }
 
 // TestNodeOutlivesItsCopy: a second process with its id starts later, at another address, and ends.
 func TestNodeOutlivesItsCopy(t *testing.T) {
-	a, b, c := three(t)
-	second := begin(t, node("c", b.Addr()))
+	a, b, c := startThreeNodes(t)
+	second := startMember(t, nodeConfig("c", b.Addr()))
 	at := func(addr string) func(*View) bool {
 		return func(v *View) bool { m, _ := v.Member(Node, "c"); return m.State == Alive && m.Gossip == addr }
 	}
-	a.sees("the copy", at(second.Addr()))
+	a.waitForView("the copy", at(second.Addr()))
 	if err := second.Close(); err != nil {
 		t.Fatal(err)
 	}
-	for _, p := range []*party{a, b} {
-		p.sees("the node again", at(c.Addr()))
+	for _, p := range []*testMember{a, b} {
+		p.waitForView("the node again", at(c.Addr()))
 	}
 }
 
 // TestDeadNodeIsTriedAgain by the others, although it knows none of them.
 func TestDeadNodeIsTriedAgain(t *testing.T) {
-	a, b, c := three(t)
+	a, b, c := startThreeNodes(t)
 	at := c.Addr()
-	c.vanish()
-	for _, p := range []*party{a, b} {
-		p.sees("that c is gone", in("c", Dead))
+	c.crash()
+	for _, p := range []*testMember{a, b} {
+		p.waitForView("that c is gone", nodeInState("c", Dead))
 	}
-	cfg := node("c")
-	cfg.Port = open(t, at)
-	again := begin(t, cfg)
-	for _, p := range []*party{a, b, again} {
-		p.sees("c again", alive("a", "b", "c"))
+	cfg := nodeConfig("c")
+	cfg.Port = openPort(t, at)
+	again := startMember(t, cfg)
+	for _, p := range []*testMember{a, b, again} {
+		p.waitForView("c again", exactlyAlive("a", "b", "c"))
 	}
 }
 
-// TestStrangersAreRefused with an error that names the difference, and without effect.
-func TestStrangersAreRefused(t *testing.T) {
-	a, b, c := three(t)
-	twin := node("c", a.Addr())
+// TestForeignMembersAreRejected with an error that names the difference, and without effect.
+func TestForeignMembersAreRejected(t *testing.T) {
+	a, b, c := startThreeNodes(t)
+	twin := nodeConfig("c", a.Addr())
 	twin.Facts.Incarnation, twin.Nodes = "inc-x", nil
-	other := node("b", a.Addr())
+	other := nodeConfig("b", a.Addr())
 	other.Cluster = strings.Repeat("f", 32)
-	unknown := node("d", a.Addr())
+	unknown := nodeConfig("d", a.Addr())
 	unknown.Nodes = nil
-	differs := node("b", a.Addr())
+	differs := nodeConfig("b", a.Addr())
 	differs.Facts.Fingerprint, differs.Nodes = "16 shards", nil
-	sealed := node("b", a.Addr())
+	sealed := nodeConfig("b", a.Addr())
 	sealed.Keys = keysOf(t, newKey())
 	for _, tt := range []struct {
 		cfg  Config
 		want string
 	}{
 		{twin, `node \"c\" is registered with data directory identity inc-c…, but this process has inc-x…`},
-		{other, "it belongs to cluster " + cluster + ", not to cluster " + other.Cluster},
+		{other, "it belongs to cluster " + testClusterID + ", not to cluster " + other.Cluster},
 		{unknown, `node \"d\" is not a cluster member`},
 		{differs, `node \"b\" has 16 shards, but the cluster has 3 shards`},
 		{sealed, "use the same --gossip-key-file on all members"},
 	} {
-		p := begin(t, tt.cfg)
-		deadline := time.After(patience)
+		p := startMember(t, tt.cfg)
+		deadline := time.After(waitTimeout)
 		tick := time.NewTicker(10 * time.Millisecond)
 		for !strings.Contains(p.log.String(), tt.want) {
 			select {
@@ -312,13 +312,13 @@ func TestStrangersAreRefused(t *testing.T) {
 			}
 		}
 		tick.Stop()
-		if !alive(p.cfg.Facts.ID)(p.View()) {
+		if !exactlyAlive(p.cfg.Facts.ID)(p.View()) {
 			t.Errorf("%s: it sees %+v", tt.want, p.View())
 		}
-		p.vanish()
+		p.crash()
 	}
-	for _, p := range []*party{a, b, c} {
-		if !alive("a", "b", "c")(p.View()) {
+	for _, p := range []*testMember{a, b, c} {
+		if !exactlyAlive("a", "b", "c")(p.View()) {
 			t.Errorf("%s sees %+v", p.name, p.View())
 		}
 		for _, m := range p.View().Members {
@@ -329,12 +329,12 @@ func TestStrangersAreRefused(t *testing.T) {
 	}
 }
 
-// TestDiscoverSaysWhatIsWrong with the addresses.
-func TestDiscoverSaysWhatIsWrong(t *testing.T) {
-	a := begin(t, node("a"))
-	cfg := node("b")
+// TestDiscoverErrors with the addresses.
+func TestDiscoverErrors(t *testing.T) {
+	a := startMember(t, nodeConfig("a"))
+	cfg := nodeConfig("b")
 	cfg.Cluster = strings.Repeat("f", 32)
-	b := begin(t, cfg)
+	b := startMember(t, cfg)
 	if _, err := Discover(t.Context(), []string{a.Addr(), b.Addr()}); err == nil || !strings.Contains(err.Error(), "belong to different clusters") {
 		t.Errorf("two clusters: %v", err)
 	}
@@ -356,9 +356,9 @@ func TestDiscoverSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-// TestWhoHangsUpIsNoGossipPort covers servers that close the connection, sometimes between
+// TestHandshakeErrorWhenServerCloses covers servers that close the connection, sometimes between
 // two writes of a greeting.
-func TestWhoHangsUpIsNoGossipPort(t *testing.T) {
+func TestHandshakeErrorWhenServerCloses(t *testing.T) {
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -366,13 +366,13 @@ func TestWhoHangsUpIsNoGossipPort(t *testing.T) {
 	defer l.Close()
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			_, _ = io.ReadFull(c, make([]byte, len(greetingMagic)))
+			_, _ = io.ReadFull(c, make([]byte, len(handshakeMagic)))
 			_ = c.(*net.TCPConn).SetLinger(0) // a reset discards unread data
 			_ = c.Close()
 		}
 	}()
 	for range 500 {
-		_, err := greet(t.Context(), l.Addr().String(), hello{})
+		_, err := dialHandshake(t.Context(), l.Addr().String(), handshakeMessage{})
 		if err == nil || !strings.Contains(err.Error(), "no response from the gossip port") || strings.Contains(err.Error(), "->") {
 			t.Fatal(err) // also when it names its own port, which differs each time
 		}
@@ -382,17 +382,17 @@ func TestWhoHangsUpIsNoGossipPort(t *testing.T) {
 // TestKeysRotate while members communicate; one without a key is ignored.
 func TestKeysRotate(t *testing.T) {
 	first, second := newKey(), newKey()
-	var all []*party
+	var all []*testMember
 	for i, id := range []string{"a", "b", "c"} {
-		cfg := node(id)
+		cfg := nodeConfig(id)
 		if i > 0 {
 			cfg.Join = []string{all[0].Addr()}
 		}
 		cfg.Keys = keysOf(t, first)
-		all = append(all, begin(t, cfg))
+		all = append(all, startMember(t, cfg))
 	}
 	for _, p := range all {
-		p.sees("the others", alive("a", "b", "c"))
+		p.waitForView("the others", exactlyAlive("a", "b", "c"))
 	}
 	for _, step := range []func(*Keys) error{
 		func(k *Keys) error { return k.Add(second) },
@@ -406,7 +406,7 @@ func TestKeysRotate(t *testing.T) {
 		}
 	}
 	all[2].Lead(Claim{Shard: 7, Term: 1})
-	all[0].sees("news under the new key", func(v *View) bool { return len(v.Leaders) == 1 })
+	all[0].waitForView("news under the new key", func(v *View) bool { return len(v.Leaders) == 1 })
 	if err := all[0].cfg.Keys.Remove(second); err == nil {
 		t.Error("the key in use was removed")
 	}
@@ -419,33 +419,33 @@ func TestKeysRotate(t *testing.T) {
 func TestGarbageIsCounted(t *testing.T) {
 	for _, sealed := range []bool{false, true} {
 		t.Run(fmt.Sprint("sealed=", sealed), func(t *testing.T) {
-			cfg := node("a")
+			cfg := nodeConfig("a")
 			if sealed {
 				cfg.Keys = keysOf(t, newKey())
 			}
-			a := begin(t, cfg)
-			cfg = node("b", a.Addr())
+			a := startMember(t, cfg)
+			cfg = nodeConfig("b", a.Addr())
 			cfg.Keys = a.cfg.Keys
-			b := begin(t, cfg)
-			a.sees("b", alive("a", "b"))
-			throw(t, a.Addr())
+			b := startMember(t, cfg)
+			a.waitForView("b", exactlyAlive("a", "b"))
+			sendGarbage(t, a.Addr())
 			b.Lead(Claim{Shard: 1, Term: 1}) // still connected after all of it
-			a.sees("what b says", func(v *View) bool { return len(v.Leaders) == 1 })
-			if !alive("a", "b")(a.View()) {
+			a.waitForView("what b says", func(v *View) bool { return len(v.Leaders) == 1 })
+			if !exactlyAlive("a", "b")(a.View()) {
 				t.Errorf("it sees %+v", a.View())
 			}
-			if n := refusedOf(t, a); n < 50 {
+			if n := countRejections(t, a); n < 50 {
 				t.Errorf("%v were counted", n)
 			}
-			if n := testutil.ToFloat64(a.metrics.refused.WithLabelValues(refusedOversize)); n == 0 {
+			if n := testutil.ToFloat64(a.metrics.rejected.WithLabelValues(rejectedOversize)); n == 0 {
 				t.Error("no packet counted as too large")
 			}
 		})
 	}
 }
 
-// throw sends invalid packets and connections.
-func throw(t *testing.T, addr string) {
+// sendGarbage sends invalid packets and connections.
+func sendGarbage(t *testing.T, addr string) {
 	t.Helper()
 	var dialer net.Dialer
 	udp, err := dialer.DialContext(t.Context(), "udp", addr)
@@ -453,7 +453,7 @@ func throw(t *testing.T, addr string) {
 		t.Fatal(err)
 	}
 	defer udp.Close()
-	label := append([]byte{244, byte(len(cluster))}, cluster...)
+	label := append([]byte{244, byte(len(testClusterID))}, testClusterID...)
 	for i := range 200 {
 		b := make([]byte, 1+i*i) // up to 39 KiB
 		_, _ = rand.Read(b)
@@ -471,9 +471,9 @@ func throw(t *testing.T, addr string) {
 		_, _ = rand.Read(b)
 		switch i % 4 {
 		case 0:
-			b = append([]byte(greetingMagic), b...)
+			b = append([]byte(handshakeMagic), b...)
 		case 1:
-			b = append([]byte(greetingMagic), 0xff, 0xff) // an invalid length
+			b = append([]byte(handshakeMagic), 0xff, 0xff) // an invalid length
 		case 2:
 			b = append(slices.Clone(label), b...)
 		}
@@ -482,16 +482,16 @@ func throw(t *testing.T, addr string) {
 	}
 }
 
-// refusedOf waits until the count of rejected messages is stable, and returns it.
-func refusedOf(t *testing.T, p *party) float64 {
+// countRejections waits until the count of rejected messages is stable, and returns it.
+func countRejections(t *testing.T, p *testMember) float64 {
 	t.Helper()
 	count := func() (n float64) {
-		for _, reason := range refusals {
-			n += testutil.ToFloat64(p.metrics.refused.WithLabelValues(reason))
+		for _, reason := range rejectionReasons {
+			n += testutil.ToFloat64(p.metrics.rejected.WithLabelValues(reason))
 		}
 		return n
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	for n := count(); sleep.For(ctx, 200*time.Millisecond); {
 		if next := count(); next > 0 && next == n {
@@ -505,21 +505,21 @@ func refusedOf(t *testing.T, p *party) float64 {
 
 // TestNetworksThatAreNotAllowed are ignored.
 func TestNetworksThatAreNotAllowed(t *testing.T) {
-	cfg := node("a")
+	cfg := nodeConfig("a")
 	cfg.Allow = []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}
 	cfg.Advertise = "10.1.2.3:8403"
-	a := begin(t, cfg)
-	addr := fmt.Sprintf("127.0.0.1:%d", a.port.addr().Port)
+	a := startMember(t, cfg)
+	addr := fmt.Sprintf("127.0.0.1:%d", a.transport.addr().Port)
 	if _, err := Discover(t.Context(), []string{addr}); err == nil {
 		t.Error("it answers a greeting from elsewhere")
 	}
-	if n := testutil.ToFloat64(a.metrics.refused.WithLabelValues(refusedNetwork)); n == 0 {
+	if n := testutil.ToFloat64(a.metrics.rejected.WithLabelValues(rejectedNetwork)); n == 0 {
 		t.Error("nothing was counted")
 	}
 }
 
-// TestConfigurationsThatMakeNoSense are rejected.
-func TestConfigurationsThatMakeNoSense(t *testing.T) {
+// TestInvalidConfigIsRejected are rejected.
+func TestInvalidConfigIsRejected(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"a cluster ID":           func(c *Config) { c.Cluster = "" },
 		"a member ID and role":   func(c *Config) { c.Facts.Role = "king" },
@@ -527,8 +527,8 @@ func TestConfigurationsThatMakeNoSense(t *testing.T) {
 		"must be IP or IP:PORT":  func(c *Config) { c.Advertise = "host:1" },
 		"the limit is 512":       func(c *Config) { c.Facts.Peer = strings.Repeat("z", 500) },
 	} {
-		cfg := node("a")
-		cfg.Log, cfg.Port = slog.New(slog.DiscardHandler), open(t, "127.0.0.1:0")
+		cfg := nodeConfig("a")
+		cfg.Log, cfg.Port = slog.New(slog.DiscardHandler), openPort(t, "127.0.0.1:0")
 		defer cfg.Port.Close()
 		change(&cfg)
 		if _, err := Start(cfg); err == nil || !strings.Contains(err.Error(), want) {
@@ -586,15 +586,15 @@ func TestKeyFiles(t *testing.T) {
 // TestAddrNeedsNoLock asks for the address while memberlist calls back, as an update that names it may
 // have to.
 func TestAddrNeedsNoLock(t *testing.T) {
-	cfg := node("a")
-	var started atomic.Pointer[party]
+	cfg := nodeConfig("a")
+	var started atomic.Pointer[testMember]
 	cfg.Nodes = func() map[string]string {
 		if m := started.Load(); m != nil {
 			_ = m.Addr()
 		}
 		return map[string]string{"a": "inc-a"}
 	}
-	m := begin(t, cfg)
+	m := startMember(t, cfg)
 	started.Store(m)
 	updated := make(chan error)
 	go func() { updated <- m.Update(func(f *Facts) { f.Peer = "elsewhere:8402" }) }()
@@ -603,7 +603,7 @@ func TestAddrNeedsNoLock(t *testing.T) {
 		if err != nil {
 			t.Error(err)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("the update waits for itself")
 	}
 }

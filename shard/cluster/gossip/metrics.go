@@ -4,20 +4,20 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // Reasons for rejecting something.
 const (
-	refusedNetwork  = "network"  // from outside of the allowed networks
-	refusedBusy     = "busy"     // too much at once
-	refusedOversize = "oversize" // a packet larger than members send
-	refusedSilent   = "silent"   // a connection that said nothing
-	refusedGreeting = "greeting" // an invalid greeting
-	refusedMember   = "member"   // one that does not belong to the cluster
-	refusedClaims   = "claims"   // invalid claims of leadership
-	refusedLabel    = "label"    // of another cluster
-	refusedSealed   = "sealed"   // not encrypted with a known key
-	refusedMessage  = "message"  // invalid for memberlist
+	rejectedNetwork    = "network"  // from outside of the allowed networks
+	rejectedBusy       = "busy"     // too much at once
+	rejectedOversize   = "oversize" // a packet larger than members send
+	rejectedSilent     = "silent"   // a connection that said nothing
+	rejectedHandshake  = "greeting" // an invalid greeting
+	rejectedMember     = "member"   // one that does not belong to the cluster
+	rejectedClaims     = "claims"   // invalid claims of leadership
+	rejectedLabel      = "label"    // of another cluster
+	rejectedEncryption = "sealed"   // not encrypted with a known key
+	rejectedMessage    = "message"  // invalid for memberlist
 )
 
-var refusals = []string{
-	refusedNetwork, refusedBusy, refusedOversize, refusedSilent, refusedGreeting, refusedMember, refusedClaims, refusedLabel, refusedSealed, refusedMessage,
+var rejectionReasons = []string{
+	rejectedNetwork, rejectedBusy, rejectedOversize, rejectedSilent, rejectedHandshake, rejectedMember, rejectedClaims, rejectedLabel, rejectedEncryption, rejectedMessage,
 }
 
 // Results of an attempt to join.
@@ -34,13 +34,13 @@ func joinResult(err error) string {
 }
 
 type metrics struct {
-	refused *prometheus.CounterVec // by reason
-	joins   *prometheus.CounterVec // by result
+	rejected *prometheus.CounterVec // by reason
+	joins    *prometheus.CounterVec // by result
 }
 
 func newMetrics(r prometheus.Registerer, view func() *View) *metrics {
 	m := &metrics{
-		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
+		rejected: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_gossip_refused_total",
 			Help: "Gossip packets, connections and members that were rejected. Values of `reason` include `sealed` (could not be decrypted with a known key), `label` (from another cluster) and `network` (outside --gossip-allow).",
 		}, []string{"reason"}),
@@ -49,13 +49,13 @@ func newMetrics(r prometheus.Registerer, view func() *View) *metrics {
 			Help: "Attempts to join or rejoin another member through gossip. Values of `result`: `ok` and `failed`.",
 		}, []string{"result"}),
 	}
-	for _, reason := range refusals {
-		m.refused.WithLabelValues(reason)
+	for _, reason := range rejectionReasons {
+		m.rejected.WithLabelValues(reason)
 	}
 	m.joins.WithLabelValues(joinOK)
 	m.joins.WithLabelValues(joinFailed)
 	if r != nil {
-		r.MustRegister(m.refused, m.joins, &memberCollector{view})
+		r.MustRegister(m.rejected, m.joins, &memberCollector{view})
 	}
 	return m
 }

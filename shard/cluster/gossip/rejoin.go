@@ -16,25 +16,25 @@ import (
 const (
 	// joinTimeout limits one attempt to join a member.
 	joinTimeout = 3 * time.Second
-	// eagerRejoin is the interval until the first member was found.
-	eagerRejoin = time.Second
-	// forgetRouters is how long a router that is gone is remembered; a node is while it belongs to the cluster.
-	forgetRouters = 10 * time.Minute
+	// initialRejoinInterval is the interval until the first member was found.
+	initialRejoinInterval = time.Second
+	// routerRetention is how long a router that is gone is remembered; a node is while it belongs to the cluster.
+	routerRetention = 10 * time.Minute
 )
 
-// lookForOthers keeps trying missing members until ctx ends. memberlist itself forgets a member
+// rejoinLoop keeps trying missing members until ctx ends. memberlist itself forgets a member
 // half a minute after it seems dead, so that members would stay apart after a long partition.
-func (m *Membership) lookForOthers(ctx context.Context) {
-	trouble := make(map[string]string) // last logged error by address; "": it has failed once
+func (m *Membership) rejoinLoop(ctx context.Context) {
+	loggedErrors := make(map[string]string) // last logged error by address; "": it has failed once
 	for {
-		m.forget(time.Now().Add(-forgetRouters))
-		m.recall()
-		for _, target := range m.missing() {
-			m.try(ctx, target, trouble)
+		m.pruneMembers(time.Now().Add(-routerRetention))
+		m.restoreShadowedMembers()
+		for _, target := range m.rejoinTargets() {
+			m.tryJoin(ctx, target, loggedErrors)
 		}
 		pause := m.cfg.Timing.Rejoin
-		if m.living() <= 1 && len(m.seeds()) > 0 {
-			pause = min(pause, eagerRejoin)
+		if m.countAlive() <= 1 && len(m.seeds()) > 0 {
+			pause = min(pause, initialRejoinInterval)
 		}
 		if !sleep.For(ctx, pause/2+rand.N(pause)) {
 			return
@@ -42,19 +42,19 @@ func (m *Membership) lookForOthers(ctx context.Context) {
 	}
 }
 
-// recall finds members that were hidden by a later process with their id, such as one from a copy of a node's disk.
+// restoreShadowedMembers finds members that were hidden by a later process with their id, such as one from a copy of a node's disk.
 // When that has ended, they have no news of their own to tell.
-func (m *Membership) recall() {
+func (m *Membership) restoreShadowedMembers() {
 	v := m.View()
 	for _, n := range m.list.Members() {
 		if !slices.ContainsFunc(v.Members, func(known Member) bool { return known.name == n.Name }) {
-			(*delegate)(m).hear(n, Alive)
+			(*delegate)(m).recordMember(n, Alive)
 		}
 	}
 }
 
-// missing returns the addresses at which missing members may be.
-func (m *Membership) missing() []string {
+// rejoinTargets returns the addresses at which missing members may be.
+func (m *Membership) rejoinTargets() []string {
 	v := m.View()
 	var targets []string
 	for i := range v.Members {
@@ -62,28 +62,28 @@ func (m *Membership) missing() []string {
 			targets = append(targets, v.Members[i].Gossip)
 		}
 	}
-	if len(targets) > 0 || m.living() <= 1 || len(v.Alive(Node)) < len(m.cfg.nodes()) {
+	if len(targets) > 0 || m.countAlive() <= 1 || len(v.Alive(Node)) < len(m.cfg.knownNodes()) {
 		targets = append(targets, m.seeds()...)
 	}
 	return targets
 }
 
-// try joins the members at an address. A name may resolve to several addresses, which may
+// tryJoin joins the members at an address. A name may resolve to several addresses, which may
 // change.
-func (m *Membership) try(ctx context.Context, target string, trouble map[string]string) {
+func (m *Membership) tryJoin(ctx context.Context, target string, loggedErrors map[string]string) {
 	err := m.join(ctx, target)
 	if ctx.Err() != nil {
 		return
 	}
 	m.metrics.joins.WithLabelValues(joinResult(err)).Inc()
 	if err == nil {
-		delete(trouble, target)
+		delete(loggedErrors, target)
 		return
 	}
-	if logged, again := trouble[target]; !again {
-		trouble[target] = "" // it may be starting, or not have heard yet that this member joins the cluster
+	if logged, again := loggedErrors[target]; !again {
+		loggedErrors[target] = "" // it may be starting, or not have heard yet that this member joins the cluster
 	} else if logged != err.Error() {
-		trouble[target] = err.Error()
+		loggedErrors[target] = err.Error()
 		m.cfg.Log.Warn("cannot join cluster member", "address", target, "error", err)
 	}
 }
@@ -93,16 +93,16 @@ func (m *Membership) join(ctx context.Context, target string) error {
 	if err != nil {
 		return err
 	}
-	facts := m.facts()
+	memberMeta := m.currentMeta()
 	var errs []error
 	for _, addr := range addrs {
-		answer, err := greet(ctx, addr, hello{Cluster: m.cfg.Cluster, Name: m.name, Facts: &facts})
+		resp, err := dialHandshake(ctx, addr, handshakeMessage{Cluster: m.cfg.Cluster, Name: m.name, Facts: &memberMeta})
 		switch {
 		case err != nil:
-		case answer.Name == m.name:
+		case resp.Name == m.name:
 			return nil // this member itself
-		case answer.Refused != "":
-			err = fmt.Errorf("the member at %s rejected this process: %s", addr, answer.Refused)
+		case resp.Refused != "":
+			err = fmt.Errorf("the member at %s rejected this process: %s", addr, resp.Refused)
 		default:
 			if _, err = m.list.Join([]string{addr}); err == nil {
 				return nil
@@ -114,19 +114,19 @@ func (m *Membership) join(ctx context.Context, target string) error {
 	return errors.Join(errs...)
 }
 
-func (m *Membership) facts() Facts {
+func (m *Membership) currentMeta() Facts {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.now
+	return m.localMeta
 }
 
-// forget drops routers that are gone since before a moment, and nodes that are no members of the cluster
+// pruneMembers drops routers that are gone since before a moment, and nodes that are no members of the cluster
 // any more.
-func (m *Membership) forget(before time.Time) {
+func (m *Membership) pruneMembers(before time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	v := m.View()
-	next, nodes := &View{Leaders: v.Leaders}, m.cfg.nodes()
+	next, nodes := &View{Leaders: v.Leaders}, m.cfg.knownNodes()
 	for i := range v.Members {
 		old := &v.Members[i]
 		keep := old.State == Alive || old.Since.After(before)
@@ -148,7 +148,7 @@ func resolve(ctx context.Context, target string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	ips, err := net.DefaultResolver.LookupHost(ctx, host)
 	if err != nil {
@@ -165,11 +165,11 @@ func resolve(ctx context.Context, target string) ([]string, error) {
 // answers, or if they belong to different clusters.
 func Discover(ctx context.Context, join []string) (cluster string, err error) {
 	var where []string
-	err = greetAll(ctx, join, func(addr string, answer hello) error {
-		if cluster != "" && answer.Cluster != cluster {
-			return fmt.Errorf("the addresses belong to different clusters: %s in cluster %s, %s in cluster %s", strings.Join(where, " and "), cluster, addr, answer.Cluster)
+	err = handshakeAll(ctx, join, func(addr string, resp handshakeMessage) error {
+		if cluster != "" && resp.Cluster != cluster {
+			return fmt.Errorf("the addresses belong to different clusters: %s in cluster %s, %s in cluster %s", strings.Join(where, " and "), cluster, addr, resp.Cluster)
 		}
-		cluster = answer.Cluster
+		cluster = resp.Cluster
 		where = append(where, addr)
 		return nil
 	})
@@ -178,19 +178,19 @@ func Discover(ctx context.Context, join []string) (cluster string, err error) {
 
 // FindNodes asks at addresses of members for the nodes among them.
 func FindNodes(ctx context.Context, join []string) (nodes []Facts, err error) {
-	err = greetAll(ctx, join, func(_ string, answer hello) error {
-		if answer.Facts != nil && answer.Facts.Role == Node {
-			nodes = append(nodes, *answer.Facts)
+	err = handshakeAll(ctx, join, func(_ string, resp handshakeMessage) error {
+		if resp.Facts != nil && resp.Facts.Role == Node {
+			nodes = append(nodes, *resp.Facts)
 		}
 		return nil
 	})
 	return nodes, err
 }
 
-// greetAll asks at addresses of members who is there. It fails when nobody answers.
-func greetAll(ctx context.Context, join []string, take func(addr string, answer hello) error) error {
+// handshakeAll asks at addresses of members who is there. It fails when nobody answers.
+func handshakeAll(ctx context.Context, join []string, handle func(addr string, resp handshakeMessage) error) error {
 	var errs []string
-	answered := false
+	responded := false
 	for _, target := range join {
 		addrs, err := resolve(ctx, target)
 		if err != nil {
@@ -198,18 +198,18 @@ func greetAll(ctx context.Context, join []string, take func(addr string, answer 
 			continue
 		}
 		for _, addr := range addrs {
-			answer, err := greet(ctx, addr, hello{})
+			resp, err := dialHandshake(ctx, addr, handshakeMessage{})
 			if err != nil {
 				errs = append(errs, addr+": "+err.Error())
 				continue
 			}
-			answered = true
-			if err := take(addr, answer); err != nil {
+			responded = true
+			if err := handle(addr, resp); err != nil {
 				return err
 			}
 		}
 	}
-	if !answered {
+	if !responded {
 		return fmt.Errorf("no cluster member responded: %s", strings.Join(errs, "; "))
 	}
 	return nil

@@ -13,21 +13,21 @@ import (
 	"stockade/internal/sleep"
 )
 
-// tap is a proxy for a member's gossip port that records all traffic.
-type tap struct {
+// recordingProxy is a proxy for a member's gossip port that records all traffic.
+type recordingProxy struct {
 	t       *testing.T
 	to      string
 	packets net.PacketConn
 	streams net.Listener
 	done    sync.WaitGroup
 
-	mu       sync.Mutex
-	heard    [][]byte // packets
-	streamed [][]byte // data of the calling side, per connection
+	mu              sync.Mutex
+	recordedPackets [][]byte // packets
+	recordedStreams [][]byte // data of the calling side, per connection
 }
 
-// newTap opens a port, TCP and UDP. open must set its target before it is used.
-func newTap(t *testing.T) *tap {
+// newRecordingProxy opens a port, TCP and UDP. open must set its target before it is used.
+func newRecordingProxy(t *testing.T) *recordingProxy {
 	t.Helper()
 	var lc net.ListenConfig
 	l, err := lc.Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -38,14 +38,14 @@ func newTap(t *testing.T) *tap {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &tap{t: t, packets: p, streams: l}
+	return &recordingProxy{t: t, packets: p, streams: l}
 }
 
 // open starts to forward.
-func (w *tap) open(to string) {
+func (w *recordingProxy) open(to string) {
 	w.to = to
-	w.done.Go(w.passPackets)
-	w.done.Go(w.passStreams)
+	w.done.Go(w.forwardPackets)
+	w.done.Go(w.forwardStreams)
 	w.t.Cleanup(func() {
 		_ = w.packets.Close()
 		_ = w.streams.Close()
@@ -53,7 +53,7 @@ func (w *tap) open(to string) {
 	})
 }
 
-func (w *tap) passPackets() {
+func (w *recordingProxy) forwardPackets() {
 	out, err := new(net.Dialer).Dial("udp", w.to)
 	if err != nil {
 		w.t.Error(err)
@@ -67,23 +67,23 @@ func (w *tap) passPackets() {
 			return
 		}
 		w.mu.Lock()
-		w.heard = append(w.heard, slices.Clone(b[:n]))
+		w.recordedPackets = append(w.recordedPackets, slices.Clone(b[:n]))
 		w.mu.Unlock()
 		_, _ = out.Write(b[:n])
 	}
 }
 
-func (w *tap) passStreams() {
+func (w *recordingProxy) forwardStreams() {
 	for {
 		in, err := w.streams.Accept()
 		if err != nil {
 			return
 		}
-		w.done.Go(func() { w.passStream(in) })
+		w.done.Go(func() { w.forwardStream(in) })
 	}
 }
 
-func (w *tap) passStream(in net.Conn) {
+func (w *recordingProxy) forwardStream(in net.Conn) {
 	defer in.Close()
 	out, err := new(net.Dialer).Dial("tcp", w.to)
 	if err != nil {
@@ -98,7 +98,7 @@ func (w *tap) passStream(in net.Conn) {
 	_, _ = io.Copy(in, out)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.streamed = append(w.streamed, said.bytes())
+	w.recordedStreams = append(w.recordedStreams, said.bytes())
 }
 
 type recorder struct {
@@ -120,10 +120,10 @@ func (r *recorder) bytes() []byte {
 }
 
 // replay sends everything recorded again, many times.
-func (w *tap) replay(times int) (packets, streams int) {
+func (w *recordingProxy) replay(times int) (packets, streams int) {
 	w.t.Helper()
 	w.mu.Lock()
-	heard, streamed := slices.Clone(w.heard), slices.Clone(w.streamed)
+	heard, streamed := slices.Clone(w.recordedPackets), slices.Clone(w.recordedStreams)
 	w.mu.Unlock()
 	var d net.Dialer
 	udp, err := d.DialContext(w.t.Context(), "udp", w.to)
@@ -155,56 +155,56 @@ func (w *tap) replay(times int) (packets, streams int) {
 func TestReplayedBytesChangeNothing(t *testing.T) {
 	for _, sealed := range []bool{false, true} {
 		t.Run(fmt.Sprint("sealed=", sealed), func(t *testing.T) {
-			w := newTap(t)
-			cfg := node("a")
+			w := newRecordingProxy(t)
+			cfg := nodeConfig("a")
 			cfg.Advertise = w.streams.Addr().String()
 			if sealed {
 				cfg.Keys = keysOf(t, newKey())
 			}
-			a := begin(t, cfg)
-			w.open(fmt.Sprintf("127.0.0.1:%d", a.port.addr().Port))
-			join := func(id string) *party {
-				cfg := node(id, a.Addr())
+			a := startMember(t, cfg)
+			w.open(fmt.Sprintf("127.0.0.1:%d", a.transport.addr().Port))
+			join := func(id string) *testMember {
+				cfg := nodeConfig(id, a.Addr())
 				cfg.Keys = a.cfg.Keys
-				return begin(t, cfg)
+				return startMember(t, cfg)
 			}
 			b, c := join("b"), join("c")
-			a.sees("both", alive("a", "b", "c"))
+			a.waitForView("both", exactlyAlive("a", "b", "c"))
 			c.Lead(Claim{Shard: 1, Term: 1})
 			b.Lead(Claim{Shard: 1, Term: 2})
 			leads := func(v *View) bool { return slices.Contains(v.Leaders, Claim{Shard: 1, Term: 2, Node: "b"}) }
-			a.sees("that b leads", leads)
-			c.vanish()
-			a.sees("that c is gone", in("c", Dead))
+			a.waitForView("that b leads", leads)
+			c.crash()
+			a.waitForView("that c is gone", nodeInState("c", Dead))
 
 			w.replay(1)
-			before := heap()
+			before := heapBytes()
 			packets, streams := w.replay(200)
 			if packets < 1000 || streams < 200 {
 				t.Errorf("only %d packets and %d connections were replayed", packets, streams)
 			}
 			b.Lead(Claim{Shard: 2, Term: 1})
-			a.sees("what b says after it", func(v *View) bool { return len(v.Leaders) == 2 })
-			if v := a.View(); !leads(v) || !in("c", Dead)(v) || !in("b", Alive)(v) {
+			a.waitForView("what b says after it", func(v *View) bool { return len(v.Leaders) == 2 })
+			if v := a.View(); !leads(v) || !nodeInState("c", Dead)(v) || !nodeInState("b", Alive)(v) {
 				t.Errorf("it sees %+v", v)
 			}
 			// With 64 KiB for each packet that waits it would be 60 MB, for a moment.
-			if after := heap(); after > before+32<<20 {
+			if after := heapBytes(); after > before+32<<20 {
 				t.Errorf("%d bytes in memory before %d packets and %d connections, %d after", before, packets, streams, after)
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 			defer cancel()
-			for heap() > before+4<<20 {
-				if !sleep.For(ctx, quick.Gossip) {
-					t.Fatalf("%d bytes in memory before, and %d remain", before, heap())
+			for heapBytes() > before+4<<20 {
+				if !sleep.For(ctx, testTiming.Gossip) {
+					t.Fatalf("%d bytes in memory before, and %d remain", before, heapBytes())
 				}
 			}
 		})
 	}
 }
 
-// heap is how many bytes are in use.
-func heap() uint64 {
+// heapBytes is how many bytes are in use.
+func heapBytes() uint64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)

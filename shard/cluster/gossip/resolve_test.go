@@ -12,8 +12,8 @@ import (
 	"stockade/internal/sleep"
 )
 
-// names is this process's name server.
-var names nameServer
+// testNameServer is this process's name server.
+var testNameServer nameServer
 
 // TestMain configures the name server before anything resolves a name.
 func TestMain(m *testing.M) {
@@ -21,9 +21,9 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		panic(err)
 	}
-	names.conn = conn
-	names.address.Store(&[4]byte{127, 0, 0, 9})
-	go names.serve()
+	testNameServer.conn = conn
+	testNameServer.address.Store(&[4]byte{127, 0, 0, 9})
+	go testNameServer.serve()
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "udp", conn.LocalAddr().String())
 	}}
@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 type nameServer struct {
 	conn    net.PacketConn
 	address atomic.Pointer[[4]byte]
-	asked   atomic.Int64
+	queries atomic.Int64
 }
 
 func (s *nameServer) serve() {
@@ -49,7 +49,7 @@ func (s *nameServer) serve() {
 		if question.Unpack(b[:n]) != nil || len(question.Questions) != 1 {
 			continue
 		}
-		s.asked.Add(1)
+		s.queries.Add(1)
 		answer := dnsmessage.Message{
 			Header:    dnsmessage.Header{ID: question.ID, Response: true, Authoritative: true},
 			Questions: question.Questions,
@@ -69,25 +69,25 @@ func (s *nameServer) serve() {
 // TestNamesAreLookedUpAgain: a member is found after its address in the DNS has
 // changed.
 func TestNamesAreLookedUpAgain(t *testing.T) {
-	names.address.Store(&[4]byte{127, 0, 0, 9}) // no member is there
-	a := begin(t, node("a"))
+	testNameServer.address.Store(&[4]byte{127, 0, 0, 9}) // no member is there
+	a := startMember(t, nodeConfig("a"))
 	_, port, err := net.SplitHostPort(a.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := begin(t, node("b", net.JoinHostPort("members.stockade.test", port)))
-	b.sees("itself", alive("b"))
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	b := startMember(t, nodeConfig("b", net.JoinHostPort("members.stockade.test", port)))
+	b.waitForView("itself", exactlyAlive("b"))
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	for before := names.asked.Load(); names.asked.Load() < before+4; { // until the second attempt
-		if !sleep.For(ctx, quick.Gossip) {
+	for before := testNameServer.queries.Load(); testNameServer.queries.Load() < before+4; { // until the second attempt
+		if !sleep.For(ctx, testTiming.Gossip) {
 			t.Fatalf("the name is not looked up again; its log:\n%s", b.log)
 		}
 	}
-	if !alive("b")(b.View()) {
+	if !exactlyAlive("b")(b.View()) {
 		t.Fatalf("it sees %+v", b.View())
 	}
-	names.address.Store(&[4]byte{127, 0, 0, 1})
-	b.sees("a", alive("a", "b"))
-	a.sees("b", alive("a", "b"))
+	testNameServer.address.Store(&[4]byte{127, 0, 0, 1})
+	b.waitForView("a", exactlyAlive("a", "b"))
+	a.waitForView("b", exactlyAlive("a", "b"))
 }

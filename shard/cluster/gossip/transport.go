@@ -18,17 +18,17 @@ import (
 )
 
 const (
-	// maxStrangers limits the connections whose purpose is not known yet.
-	maxStrangers = 64
-	// strangerTimeout limits how long they may take to show it.
-	strangerTimeout = 3 * time.Second
+	// maxPendingConns limits the connections whose purpose is not known yet.
+	maxPendingConns = 64
+	// identifyTimeout limits how long they may take to show it.
+	identifyTimeout = 3 * time.Second
 	// packetBacklog is how many packets may wait before further ones are dropped.
 	packetBacklog = 1024
-	// maxPacket limits a packet: memberlist's are at most 1400 bytes, plus label and
+	// maxPacketBytes limits a packet: memberlist's are at most 1400 bytes, plus label and
 	// encryption.
-	maxPacket = 4096
-	// receiveBuffer is the requested size of the kernel's buffer for packets.
-	receiveBuffer = 2 << 20
+	maxPacketBytes = 4096
+	// receiveBufferBytes is the requested size of the kernel's buffer for packets.
+	receiveBufferBytes = 2 << 20
 	// errorPause is the pause after an error of the port.
 	errorPause = 50 * time.Millisecond
 )
@@ -52,7 +52,7 @@ func Listen(ctx context.Context, addr string) (*Port, error) {
 	if err != nil {
 		return nil, errors.Join(err, tcp.Close())
 	}
-	_ = udp.(*net.UDPConn).SetReadBuffer(receiveBuffer) // a smaller buffer only loses packets in bursts
+	_ = udp.(*net.UDPConn).SetReadBuffer(receiveBufferBytes) // a smaller buffer only loses packets in bursts
 	return &Port{tcp, udp}, nil
 }
 
@@ -65,25 +65,25 @@ func (p *Port) addr() *net.TCPAddr { return p.tcp.Addr().(*net.TCPAddr) }
 // networks that are not allowed, and handles greetings (greeting.go).
 type transport struct {
 	*Port
-	allow   []netip.Prefix
-	answer  func(net.Conn)
-	metrics *metrics
+	allow          []netip.Prefix
+	serveHandshake func(net.Conn)
+	metrics        *metrics
 
-	packets   chan *memberlist.Packet
-	streams   chan net.Conn
-	strangers chan struct{}
-	closed    chan struct{}
-	once      sync.Once
-	done      sync.WaitGroup
+	packets        chan *memberlist.Packet
+	streams        chan net.Conn
+	pendingPermits chan struct{}
+	closed         chan struct{}
+	once           sync.Once
+	done           sync.WaitGroup
 }
 
 // newTransport starts to read from the port. It calls answer with each connection that
 // begins with the greeting's magic, which it has read; answer must close the connection.
-func newTransport(cfg *Config, answer func(net.Conn), m *metrics) *transport {
+func newTransport(cfg *Config, serveHandshake func(net.Conn), m *metrics) *transport {
 	t := &transport{
-		Port: cfg.Port, allow: cfg.Allow, answer: answer, metrics: m,
+		Port: cfg.Port, allow: cfg.Allow, serveHandshake: serveHandshake, metrics: m,
 		packets: make(chan *memberlist.Packet, packetBacklog), streams: make(chan net.Conn),
-		strangers: make(chan struct{}, maxStrangers), closed: make(chan struct{}),
+		pendingPermits: make(chan struct{}, maxPendingConns), closed: make(chan struct{}),
 	}
 	t.done.Go(t.readPackets)
 	t.done.Go(t.accept)
@@ -144,14 +144,14 @@ func (t *transport) Shutdown() (err error) {
 
 // readPackets forwards allowed packets until the port is closed.
 func (t *transport) readPackets() {
-	buf := make([]byte, maxPacket+1)
+	buf := make([]byte, maxPacketBytes+1)
 	for {
 		n, from, err := t.udp.ReadFrom(buf)
-		if t.pause(err) {
+		if t.pauseAfterError(err) {
 			return
 		}
 		if err == nil && n > 0 {
-			t.packet(buf[:n], from)
+			t.forwardPacket(buf[:n], from)
 		}
 	}
 }
@@ -160,18 +160,18 @@ func (t *transport) readPackets() {
 func (t *transport) accept() {
 	for {
 		c, err := t.tcp.Accept()
-		if t.pause(err) {
+		if t.pauseAfterError(err) {
 			return
 		}
 		if err == nil {
-			t.stream(c)
+			t.admitConn(c)
 		}
 	}
 }
 
-// pause waits after an error, such as too many open files, and reports whether the port
+// pauseAfterError waits after an error, such as too many open files, and reports whether the port
 // is closed.
-func (t *transport) pause(err error) (closed bool) {
+func (t *transport) pauseAfterError(err error) (closed bool) {
 	if err == nil {
 		return false
 	}
@@ -183,53 +183,53 @@ func (t *transport) pause(err error) (closed bool) {
 	}
 }
 
-// packet forwards a copy of a packet.
-func (t *transport) packet(b []byte, from net.Addr) {
-	if !t.allowed(from) {
-		t.metrics.refused.WithLabelValues(refusedNetwork).Inc()
+// forwardPacket forwards a copy of a packet.
+func (t *transport) forwardPacket(b []byte, from net.Addr) {
+	if !t.isAllowed(from) {
+		t.metrics.rejected.WithLabelValues(rejectedNetwork).Inc()
 		return
 	}
-	if len(b) > maxPacket {
-		t.metrics.refused.WithLabelValues(refusedOversize).Inc()
+	if len(b) > maxPacketBytes {
+		t.metrics.rejected.WithLabelValues(rejectedOversize).Inc()
 		return
 	}
 	select {
 	case t.packets <- &memberlist.Packet{Buf: slices.Clone(b), From: from, Timestamp: time.Now()}:
 	default:
-		t.metrics.refused.WithLabelValues(refusedBusy).Inc()
+		t.metrics.rejected.WithLabelValues(rejectedBusy).Inc()
 	}
 }
 
-func (t *transport) stream(c net.Conn) {
-	why := refusedBusy
-	if !t.allowed(c.RemoteAddr()) {
-		why = refusedNetwork
+func (t *transport) admitConn(c net.Conn) {
+	reason := rejectedBusy
+	if !t.isAllowed(c.RemoteAddr()) {
+		reason = rejectedNetwork
 	} else {
 		select {
-		case t.strangers <- struct{}{}:
+		case t.pendingPermits <- struct{}{}:
 			t.done.Go(func() {
-				defer func() { <-t.strangers }()
-				t.recognise(c)
+				defer func() { <-t.pendingPermits }()
+				t.routeConn(c)
 			})
 			return
 		default:
 		}
 	}
-	t.metrics.refused.WithLabelValues(why).Inc()
+	t.metrics.rejected.WithLabelValues(reason).Inc()
 	_ = c.Close()
 }
 
-// recognise reads the first bytes of a connection to find out its purpose.
-func (t *transport) recognise(c net.Conn) {
-	_ = c.SetDeadline(time.Now().Add(strangerTimeout))
-	var head [len(greetingMagic)]byte
+// routeConn reads the first bytes of a connection to find out its purpose.
+func (t *transport) routeConn(c net.Conn) {
+	_ = c.SetDeadline(time.Now().Add(identifyTimeout))
+	var head [len(handshakeMagic)]byte
 	if _, err := io.ReadFull(c, head[:]); err != nil {
-		t.metrics.refused.WithLabelValues(refusedSilent).Inc()
+		t.metrics.rejected.WithLabelValues(rejectedSilent).Inc()
 		_ = c.Close()
 		return
 	}
-	if string(head[:]) == greetingMagic {
-		t.answer(c)
+	if string(head[:]) == handshakeMagic {
+		t.serveHandshake(c)
 		return
 	}
 	_ = c.SetDeadline(time.Time{})
@@ -240,7 +240,7 @@ func (t *transport) recognise(c net.Conn) {
 	}
 }
 
-func (t *transport) allowed(from net.Addr) bool {
+func (t *transport) isAllowed(from net.Addr) bool {
 	if len(t.allow) == 0 {
 		return true
 	}

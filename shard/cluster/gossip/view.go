@@ -58,12 +58,12 @@ func compareMembers(a, b Member) int {
 	return cmp.Or(cmp.Compare(a.Role, b.Role), cmp.Compare(a.ID, b.ID))
 }
 
-// with returns a view with an updated member, or nil if nothing has changed. The latest
+// withMember returns a view with an updated member, or nil if nothing has changed. The latest
 // start of an ID counts, of those that are alive.
-func (v *View) with(m Member) *View {
+func (v *View) withMember(m Member) *View {
 	i, ok := v.find(m.Role, m.ID)
 	next := &View{Leaders: v.Leaders}
-	old := v.at(i, ok)
+	old := v.memberOrZero(i, ok)
 	if m.State == old.State && m.name == old.name {
 		m.Since = old.Since
 	}
@@ -79,16 +79,16 @@ func (v *View) with(m Member) *View {
 	return next
 }
 
-func (v *View) at(i int, ok bool) Member {
+func (v *View) memberOrZero(i int, ok bool) Member {
 	if !ok {
 		return Member{}
 	}
 	return v.Members[i]
 }
 
-// claimed returns a view with newer claims, and these claims. The highest term counts,
+// withClaims returns a view with newer claims, and these claims. The highest term counts,
 // because its leader was elected by a majority.
-func (v *View) claimed(claims []Claim) (next *View, fresh []Claim) {
+func (v *View) withClaims(claims []Claim) (next *View, fresh []Claim) {
 	leaders := slices.Clone(v.Leaders)
 	for _, c := range claims {
 		i, ok := slices.BinarySearchFunc(leaders, c, func(a, b Claim) int { return cmp.Compare(a.Shard, b.Shard) })

@@ -40,7 +40,7 @@ func Next(have []Server, want []string, leader string) (Action, string) {
 			return Wait, s.Name
 		}
 	}
-	missing := slices.IndexFunc(want, func(name string) bool { return find(have, name) < 0 })
+	missing := slices.IndexFunc(want, func(name string) bool { return indexOfServer(have, name) < 0 })
 	if len(have) <= len(want) && missing >= 0 {
 		return Learn, want[missing]
 	}
@@ -53,10 +53,10 @@ func Next(have []Server, want []string, leader string) (Action, string) {
 	case len(unwanted) > 1:
 		return Remove, unwanted[1].Name
 	}
-	heir := slices.IndexFunc(want, func(name string) bool { return find(have, name) >= 0 })
-	return HandOver, want[heir]
+	successor := slices.IndexFunc(want, func(name string) bool { return indexOfServer(have, name) >= 0 })
+	return HandOver, want[successor]
 }
 
-func find(all []Server, name string) int {
+func indexOfServer(all []Server, name string) int {
 	return slices.IndexFunc(all, func(s Server) bool { return s.Name == name })
 }

@@ -28,10 +28,10 @@ type Table [][]string
 // its replicas.
 //
 // The result depends on the arguments alone, but not on the order of nodes.
-func Plan(nodes []Node, replicas int, now Table) (Table, error) {
+func Plan(nodes []Node, replicas int, current Table) (Table, error) {
 	p := &planner{nodes: make(map[string]Node, len(nodes)), load: make(map[string]int, len(nodes))}
 	for _, n := range nodes {
-		if _, twice := p.nodes[n.Name]; twice || n.Name == "" {
+		if _, duplicate := p.nodes[n.Name]; duplicate || n.Name == "" {
 			return nil, fmt.Errorf("node %q has an empty or duplicate name", n.Name)
 		}
 		p.nodes[n.Name] = n
@@ -39,24 +39,24 @@ func Plan(nodes []Node, replicas int, now Table) (Table, error) {
 	}
 	slices.Sort(p.names)
 	switch {
-	case replicas < 1 || len(now) < 1:
+	case replicas < 1 || len(current) < 1:
 		return nil, errors.New("a cluster requires at least one shard and one replica per shard")
 	case len(nodes) < replicas:
 		return nil, fmt.Errorf("%d replicas per shard require at least that many nodes, but there are only %d", replicas, len(nodes))
 	}
-	p.keep(now, replicas)
+	p.keepValidHosts(current, replicas)
 	for s := range p.table {
 		for len(p.table[s]) < replicas {
-			p.add(s, p.best(s))
+			p.addReplica(s, p.bestNewHost(s))
 		}
 	}
 	for s := range p.table {
-		for p.spread(s) {
+		for p.spreadAcrossZones(s) {
 		}
 	}
-	for p.level() {
+	for p.balanceReplicas() {
 	}
-	for p.levelLeaders() {
+	for p.balanceLeaders() {
 	}
 	return p.table, nil
 }
@@ -69,44 +69,44 @@ type planner struct {
 	load  map[string]int // replicas by node
 }
 
-// keep takes over what may stay of a table.
-func (p *planner) keep(now Table, replicas int) {
-	p.table = make(Table, len(now))
-	for s, hosts := range now {
+// keepValidHosts takes over what may stay of a table.
+func (p *planner) keepValidHosts(current Table, replicas int) {
+	p.table = make(Table, len(current))
+	for s, hosts := range current {
 		for _, h := range hosts {
 			if _, ok := p.nodes[h]; ok && len(p.table[s]) < replicas {
-				p.add(s, h)
+				p.addReplica(s, h)
 			}
 		}
 	}
 }
 
-func (p *planner) add(s int, name string) {
+func (p *planner) addReplica(s int, name string) {
 	p.table[s] = append(p.table[s], name)
 	p.load[name]++
 }
 
-// best is the node that should get another replica of a shard.
-func (p *planner) best(s int) string {
+// bestNewHost is the node that should get another replica of a shard.
+func (p *planner) bestNewHost(s int) string {
 	free := slices.DeleteFunc(slices.Clone(p.names), func(n string) bool { return slices.Contains(p.table[s], n) })
 	return slices.MinFunc(free, func(a, b string) int {
 		return cmp.Or(
-			cmp.Compare(p.crowd(append(slices.Clone(p.table[s]), a)), p.crowd(append(slices.Clone(p.table[s]), b))),
+			cmp.Compare(p.sameZonePairs(append(slices.Clone(p.table[s]), a)), p.sameZonePairs(append(slices.Clone(p.table[s]), b))),
 			cmp.Compare(p.load[a], p.load[b]),
 			cmp.Compare(a, b))
 	})
 }
 
-// spread moves a replica out of a zone that has others of its shard, if a zone is free; false: none
+// spreadAcrossZones moves a replica out of a zone that has others of its shard, if a zone is free; false: none
 // is.
-func (p *planner) spread(s int) bool {
+func (p *planner) spreadAcrossZones(s int) bool {
 	hosts := p.table[s]
 	for i, from := range slices.Backward(hosts) {
 		rest := slices.Delete(slices.Clone(hosts), i, i+1)
 		p.table[s] = rest
-		to := p.best(s) // it may be the same
+		to := p.bestNewHost(s) // it may be the same
 		p.table[s] = hosts
-		if p.crowd(append(rest, to)) < p.crowd(hosts) {
+		if p.sameZonePairs(append(rest, to)) < p.sameZonePairs(hosts) {
 			hosts[i] = to
 			p.load[from]--
 			p.load[to]++
@@ -116,8 +116,8 @@ func (p *planner) spread(s int) bool {
 	return false
 }
 
-// crowd counts the pairs of hosts that are in one zone.
-func (p *planner) crowd(hosts []string) (pairs int) {
+// sameZonePairs counts the pairs of hosts that are in one zone.
+func (p *planner) sameZonePairs(hosts []string) (pairs int) {
 	for i, a := range hosts {
 		for _, b := range hosts[:i] {
 			if zone := p.nodes[a].Zone; zone != "" && zone == p.nodes[b].Zone {
@@ -128,9 +128,9 @@ func (p *planner) crowd(hosts []string) (pairs int) {
 	return pairs
 }
 
-// level moves a replica from a node with more to one with at least two fewer, unless that would
+// balanceReplicas moves a replica from a node with more to one with at least two fewer, unless that would
 // crowd a zone; false: there is none to move.
-func (p *planner) level() bool {
+func (p *planner) balanceReplicas() bool {
 	byLoad := slices.Clone(p.names)
 	slices.SortStableFunc(byLoad, func(a, b string) int { return cmp.Compare(p.load[a], p.load[b]) })
 	for _, to := range byLoad {
@@ -138,7 +138,7 @@ func (p *planner) level() bool {
 			if p.load[from]-p.load[to] < 2 {
 				break
 			}
-			if p.move(from, to) {
+			if p.moveReplica(from, to) {
 				return true
 			}
 		}
@@ -146,33 +146,33 @@ func (p *planner) level() bool {
 	return false
 }
 
-// move moves a replica of some shard that only one of two nodes hosts: rather one that it does not
+// moveReplica moves a replica of some shard that only one of two nodes hosts: rather one that it does not
 // lead.
-func (p *planner) move(from, to string) bool {
-	chosen, place := -1, 0
+func (p *planner) moveReplica(from, to string) bool {
+	chosen, position := -1, 0
 	for s, hosts := range p.table {
 		i := slices.Index(hosts, from)
-		if i <= place && chosen >= 0 || i < 0 || slices.Contains(hosts, to) {
+		if i <= position && chosen >= 0 || i < 0 || slices.Contains(hosts, to) {
 			continue
 		}
 		moved := slices.Clone(hosts)
 		moved[i] = to
-		if p.crowd(moved) <= p.crowd(hosts) {
-			chosen, place = s, i
+		if p.sameZonePairs(moved) <= p.sameZonePairs(hosts) {
+			chosen, position = s, i
 		}
 	}
 	if chosen < 0 {
 		return false
 	}
-	p.table[chosen][place] = to
+	p.table[chosen][position] = to
 	p.load[from]--
 	p.load[to]++
 	return true
 }
 
-// levelLeaders has a node that leads at least two shards more than another one lead one less, and that one lead one
+// balanceLeaders has a node that leads at least two shards more than another one lead one less, and that one lead one
 // more. Where they share no shard, nodes between them pass one on. False: leaders are as even as hosts allow.
-func (p *planner) levelLeaders() bool {
+func (p *planner) balanceLeaders() bool {
 	leads := make(map[string]int)
 	for _, hosts := range p.table {
 		leads[hosts[0]]++
@@ -180,7 +180,7 @@ func (p *planner) levelLeaders() bool {
 	byLeads := slices.Clone(p.names)
 	slices.SortStableFunc(byLeads, func(a, b string) int { return cmp.Compare(leads[b], leads[a]) })
 	for _, from := range byLeads {
-		path := p.pathFrom(from, func(to string) bool { return leads[from]-leads[to] >= 2 })
+		path := p.findLeaderMoves(from, func(to string) bool { return leads[from]-leads[to] >= 2 })
 		for _, step := range path {
 			hosts := p.table[step.shard]
 			i := slices.Index(hosts, step.to)
@@ -193,29 +193,29 @@ func (p *planner) levelLeaders() bool {
 	return false
 }
 
-// step makes another host of a shard its leader.
-type step struct {
+// leaderMove makes another host of a shard its leader.
+type leaderMove struct {
 	shard int
 	to    string
 }
 
-// pathFrom finds the shortest way to pass the lead of one shard from a node to one that is wanted:
+// findLeaderMoves finds the shortest way to pass the lead of one shard from a node to one that is wanted:
 // each node on the way gets one and gives one.
-func (p *planner) pathFrom(from string, wanted func(string) bool) []step {
-	came := map[string][]step{from: nil}
+func (p *planner) findLeaderMoves(from string, wanted func(string) bool) []leaderMove {
+	pathTo := map[string][]leaderMove{from: nil}
 	for queue := []string{from}; len(queue) > 0; queue = queue[1:] {
-		at := queue[0]
+		node := queue[0]
 		for s, hosts := range p.table {
-			if hosts[0] != at {
+			if hosts[0] != node {
 				continue
 			}
 			for _, to := range hosts[1:] {
-				if _, seen := came[to]; seen {
+				if _, seen := pathTo[to]; seen {
 					continue
 				}
-				came[to] = append(slices.Clone(came[at]), step{s, to})
+				pathTo[to] = append(slices.Clone(pathTo[node]), leaderMove{s, to})
 				if wanted(to) {
-					return came[to]
+					return pathTo[to]
 				}
 				queue = append(queue, to)
 			}

@@ -11,7 +11,7 @@ import (
 
 // A cluster lives through nodes that come and go. After each change every shard has its replicas on
 // different nodes that are there, loads and leaders are even, zones are used, and little has moved.
-func TestPlansOfACluster(t *testing.T) {
+func TestPlanAfterRandomMemberChanges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		shards := rapid.IntRange(1, 20).Draw(t, "shards")
 		zones := rapid.IntRange(0, 4).Draw(t, "zones")
@@ -34,7 +34,7 @@ func TestPlansOfACluster(t *testing.T) {
 			if err != nil || fmt.Sprint(again) != fmt.Sprint(next) {
 				t.Fatalf("a plan is no end: %v became %v, %v", next, again, err)
 			}
-			if moved, most := moves(table, next), 3*shards/len(nodes)+3; i > 0 && zones == 0 && moved > most {
+			if moved, most := countMovedReplicas(table, next), 3*shards/len(nodes)+3; i > 0 && zones == 0 && moved > most {
 				t.Fatalf("%d replicas moved, %d are enough: %v became %v", moved, most, table, next)
 			}
 			table = next
@@ -77,13 +77,13 @@ func checkTable(t *rapid.T, table Table, nodes map[string]Node, zones int) {
 		return // zones go before an even load
 	}
 	names := slices.Collect(maps.Keys(nodes))
-	if spread(names, load) > 1 || spread(names, leads) > 1 {
+	if imbalance(names, load) > 1 || imbalance(names, leads) > 1 {
 		t.Fatalf("loads %v and leaders %v are uneven: %v", load, leads, table)
 	}
 }
 
-// moves counts the replicas that are new in a table.
-func moves(before, after Table) (n int) {
+// countMovedReplicas counts the replicas that are new in a table.
+func countMovedReplicas(before, after Table) (n int) {
 	for s := range after {
 		for _, h := range after[s] {
 			if !slices.Contains(before[s], h) {
@@ -96,7 +96,7 @@ func moves(before, after Table) (n int) {
 
 // A group gets from any hosts to any others, one change at a time, with a leader that may be lost
 // at each step, and never has fewer voters than it began with.
-func TestChangesOfAGroup(t *testing.T) {
+func TestNextActionConverges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := []string{"a", "b", "c", "d", "e", "f"}
 		have := make([]Server, 0, len(all))
@@ -149,8 +149,8 @@ func countVoters(all []Server) (n int) {
 	return n
 }
 
-// spread is the difference between the largest and the smallest count.
-func spread(nodes []string, counts map[string]int) int {
+// imbalance is the difference between the largest and the smallest count.
+func imbalance(nodes []string, counts map[string]int) int {
 	low, high := counts[nodes[0]], counts[nodes[0]]
 	for _, n := range nodes {
 		low, high = min(low, counts[n]), max(high, counts[n])

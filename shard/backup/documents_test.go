@@ -1,0 +1,15 @@
+package backup
+
+import (
+	"testing"
+
+	"stockade/raftfsm/format/formattest"
+)
+
+// TestDocumentFixtures checks that nodes of other releases understand the JSON documents of this package.
+func TestDocumentFixtures(t *testing.T) {
+	formattest.Documents[struct {
+		Request  request
+		Response response
+	}](t, "documents")
+}

@@ -1,0 +1,193 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"stockade/allocator"
+	"stockade/raftfsm"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/shardrpc"
+)
+
+const (
+	// leaderTimeout is how long the leader of a shard is looked for, or may take to be ready.
+	leaderTimeout      = 10 * time.Second
+	leaderPollInterval = 20 * time.Millisecond
+)
+
+// server does what other nodes ask for, each on a connection of its own, to make a backup or to restore one.
+type server struct {
+	cfg            *Config
+	onSecretChange atomic.Pointer[func(context.Context) error] // see Backups.OnSecret
+}
+
+// serve answers another node.
+func (s *server) serve(c net.Conn, _ string, shard uint16) {
+	_ = c.SetDeadline(time.Now().Add(sessionTimeout))
+	sess := newSession(c)
+	var req request
+	err := sess.receive(&req)
+	switch {
+	case err != nil:
+	case req.Ask == opFreeze:
+		err = s.serveBackup(sess, allocator.ShardID(shard))
+	case req.Ask == opAdoptCluster:
+		err = s.serveAdoptCluster(sess, req)
+	default:
+		err = s.serveRestore(sess, allocator.ShardID(shard), req)
+	}
+	if err != nil {
+		s.cfg.Log.Debug("backup or restore stream ended", "shard", shard, "error", err)
+	}
+}
+
+// serveBackup freezes the state of a shard that is led here, as often as the other node asks, and sends it.
+func (s *server) serveBackup(sess *session, shard allocator.ShardID) error {
+	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderTimeout)
+	defer cancel()
+	r := s.cfg.Replica(shard)
+	if r == nil {
+		return sess.send(response{Reason: shardrpc.ReasonNoReplica})
+	}
+	if reason, leader := r.Serves(ctx, true); reason != shardrpc.ReasonNone {
+		return sess.send(response{Reason: reason, Leader: leader})
+	}
+	for {
+		header, view := r.FSM.Freeze()
+		var req request
+		frozen := raftfsm.BackupOfOne{Time: header.Stamp, Vector: view.Vector()}
+		if err := sess.send(response{Frozen: frozen, Split: s.cfg.Cluster().Split}); err != nil {
+			return err
+		}
+		if err := sess.receive(&req); err != nil {
+			return err
+		}
+		if req.Ask == opFreeze {
+			continue
+		}
+		blocks := raftfsm.NewBlockWriter(sess.out)
+		if err := raftfsm.WriteCompressed(blocks, header, view); err != nil {
+			return err
+		}
+		if err := blocks.Close(); err != nil {
+			return err
+		}
+		return sess.out.Flush()
+	}
+}
+
+// serveRestore does what another node asks for to restore a shard that is led here.
+func (s *server) serveRestore(sess *session, shard allocator.ShardID, req request) error {
+	r := s.cfg.Replica(shard)
+	if r == nil {
+		return sess.send(response{Reason: shardrpc.ReasonNoReplica})
+	}
+	for {
+		if !r.Group.Leading() {
+			reason, leader := r.Serves(s.cfg.Streams.Context(), false)
+			return sess.send(response{Reason: reason, Leader: leader})
+		}
+		var resp response
+		var err error
+		if req.Ask == opSetSecret {
+			resp.Cluster, err = s.rekey(req)
+		} else {
+			err = s.restoreStep(r, sess, req)
+		}
+		if err != nil {
+			resp.Error = err.Error()
+		}
+		resp.Restore = r.FSM.RestoreState()
+		if err := sess.send(resp); err != nil {
+			return err
+		}
+		req = request{}
+		if err := sess.receive(&req); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *server) restoreStep(r *Replica, sess *session, req request) error {
+	restore := raftfsm.Restore{Leader: r.Group.Raft, Format: s.cfg.Cluster().Format, Number: req.Number, Now: r.Now()}
+	switch req.Ask {
+	case opRestoreState:
+		ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderTimeout)
+		defer cancel()
+		return r.Group.Barrier(ctx)
+	case opCloseShard:
+		return restore.Close()
+	case opLoadShard:
+		snapshot := raftfsm.NewBlockReader(sess.in)
+		var err error
+		if state := r.FSM.RestoreState(); state.Number != req.Number || !state.Loaded {
+			err = restore.Load(snapshot)
+		}
+		_, drainErr := io.Copy(io.Discard, snapshot)
+		return errors.Join(err, drainErr)
+	case opOpenShard:
+		if err := restore.Open(); err != nil {
+			return err
+		}
+		return s.waitUntilServing(r)
+	}
+	return fmt.Errorf("unknown restore step %d", req.Ask)
+}
+
+// waitUntilServing returns when the shard that was opened here is served, or led by somebody else.
+func (s *server) waitUntilServing(r *Replica) error {
+	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderTimeout)
+	defer cancel()
+	pause := time.NewTicker(leaderPollInterval)
+	defer pause.Stop()
+	for r.Group.Leading() {
+		if reason, _ := r.Serves(ctx, false); reason == shardrpc.ReasonNone {
+			return nil
+		}
+		select {
+		case <-pause.C:
+		case <-ctx.Done():
+			return fmt.Errorf("the shard is open, but its leader is not ready: %w", ctx.Err())
+		}
+	}
+	return nil
+}
+
+// rekey changes the cluster to the hash secret of a backup and to the shards that it uses, and gives its record.
+func (s *server) rekey(req request) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderTimeout)
+	defer cancel()
+	if len(req.Secret) != len([16]byte{}) {
+		return nil, errors.New("the hash secret has the wrong length")
+	}
+	c, err := s.cfg.Change(ctx, clusterconfig.Rekey([16]byte(req.Secret), req.InUse, req.Split))
+	if err != nil {
+		return nil, err
+	}
+	return c.Record(), nil
+}
+
+// serveAdoptCluster adopts the cluster with the hash secret of a backup. It answers when no request is in
+// flight here that was hashed with another.
+func (s *server) serveAdoptCluster(sess *session, req request) error {
+	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), reopenTimeout)
+	defer cancel()
+	c, err := clusterconfig.Parse(req.Cluster, "the cluster configuration in the restore request")
+	if err == nil {
+		err = s.cfg.Adopt(c)
+	}
+	if callback := s.onSecretChange.Load(); callback != nil && err == nil {
+		err = (*callback)(ctx)
+	}
+	var resp response
+	if err != nil {
+		resp.Error = err.Error()
+	}
+	return sess.send(resp)
+}

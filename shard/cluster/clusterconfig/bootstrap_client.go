@@ -1,0 +1,143 @@
+package clusterconfig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"stockade/shard/shardrpc"
+	"stockade/shard/transport/peerhttp"
+)
+
+const (
+	// helloRetryInterval is the time between two introductions to a node, requestTimeout
+	// bounds one.
+	helloRetryInterval = 200 * time.Millisecond
+	requestTimeout     = 2 * time.Second
+
+	// progressLogInterval is how often a node that waits for others says so.
+	progressLogInterval = 5 * time.Second
+)
+
+// formCluster introduces this node to the other initial nodes until the agreement has a result.
+func (m *Formation) formCluster(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	missing := &unreachablePeers{nodes: make(map[shardrpc.NodeID]failedContact)}
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	defer cancel()
+	for _, p := range m.cfg.Initial {
+		if p.ID != m.cfg.NodeID {
+			requests.Go(func() { m.helloUntilDone(ctx, p, missing) })
+		}
+	}
+	ticker := time.NewTicker(progressLogInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-m.bootstrap.done:
+			return nil
+		case <-ctx.Done():
+			return fmt.Errorf("the cluster has not formed: %w: %s", context.Cause(ctx), missing.describe(m.cfg.Initial))
+		case <-ticker.C:
+			if m.discoverCluster(ctx) == nil { // it formed long ago, and the others of the list have left it
+				return nil
+			}
+			m.log.Info("forming the cluster: " + missing.describe(m.cfg.Initial))
+		}
+	}
+}
+
+// helloUntilDone introduces this node to one other until the agreement has a result.
+func (m *Formation) helloUntilDone(ctx context.Context, p Peer, missing *unreachablePeers) {
+	missing.recordAttempt(p.ID, errRequestTimeout)
+	for {
+		resp, err := m.sendHello(ctx, p)
+		if err == nil {
+			err = m.bootstrap.processResponse(p, resp)
+		} else if ctx.Err() != nil {
+			return // what was noted before says more
+		}
+		missing.recordAttempt(p.ID, err)
+		if rejection, ok := errors.AsType[*RefusedError](err); ok {
+			_ = m.bootstrap.fail(rejection)
+		}
+		timer := time.NewTimer(helloRetryInterval)
+		select {
+		case <-timer.C:
+		case <-m.bootstrap.done:
+			timer.Stop()
+			return
+		case <-ctx.Done():
+			timer.Stop()
+			return
+		}
+	}
+}
+
+// unreachablePeers is which nodes have not been met yet, and why.
+type unreachablePeers struct {
+	mu    sync.Mutex
+	nodes map[shardrpc.NodeID]failedContact
+}
+
+type failedContact struct {
+	since time.Time
+	err   error
+}
+
+// recordAttempt keeps how the last attempt to meet a node ended.
+func (m *unreachablePeers) recordAttempt(id shardrpc.NodeID, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err == nil {
+		delete(m.nodes, id)
+		return
+	}
+	a, ok := m.nodes[id]
+	if !ok {
+		a.since = time.Now()
+	}
+	a.err = err
+	m.nodes[id] = a
+}
+
+// describe says which of the nodes are missing.
+func (m *unreachablePeers) describe(nodes []Peer) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var parts []string
+	for _, p := range nodes {
+		if a, ok := m.nodes[p.ID]; ok {
+			parts = append(parts, fmt.Sprintf("waiting for %s at %s for %v: %v", p.ID, p.Addr, time.Since(a.since).Round(time.Second), a.err))
+		}
+	}
+	if len(parts) == 0 {
+		return "all nodes have responded; waiting for them to reach each other"
+	}
+	return strings.Join(parts, "; ")
+}
+
+// sendHello introduces this node to another one, once.
+func (m *Formation) sendHello(ctx context.Context, p Peer) (*response, error) {
+	return callPeer(ctx, m.dialer, p, pathHello, m.bootstrap.ownHello())
+}
+
+var errRequestTimeout = fmt.Errorf("no response within %v", requestTimeout)
+
+// callPeer asks a node something, over a connection of its own. The error may be a RefusedError.
+func callPeer(ctx context.Context, d Dialer, p Peer, path string, request any) (*response, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errRequestTimeout)
+	defer cancel()
+	client := peerhttp.NewClient(func(ctx context.Context) (net.Conn, error) { return d.Dial(ctx, string(p.ID), p.Addr) })
+	defer client.CloseIdleConnections()
+	resp, err := peerhttp.Call[response](ctx, client, path, request)
+	if err == nil && resp.Refused != nil {
+		err = resp.Refused
+	}
+	return &resp, err
+}

@@ -1,0 +1,69 @@
+package clusterconfig
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+)
+
+// A request for a change can be delayed for a long time, for example in the socket buffer of a frozen node. It must
+// not undo a change that was made in the meantime. This file has the two protections that the cluster configuration
+// offers from format 6 on: idempotency keys, and the version of the sales state.
+
+const (
+	// MaxRequests is how many changes with an idempotency key the cluster configuration retains.
+	MaxRequests = 256
+	// requestIDBytes is long enough that two of MaxRequests IDs do not collide by accident.
+	requestIDBytes = 12
+)
+
+// requestID identifies a request by its idempotency key and its content. A key that is reused for a different change
+// therefore does not suppress that change. The IDs are stored, so their calculation must not change.
+func (change *Change) requestID() string {
+	hash := sha256.New()
+	fmt.Fprintf(hash, "%q %q %q %d %d %t %d ", change.Key, change.Op, change.Node, change.Shard, change.Format, change.Stop, change.Returns)
+	token := &change.Token
+	fmt.Fprintf(hash, "%q %q %q %d %d %x", token.Name, token.Role, token.SKUPrefix, token.Limit, token.Ends, token.Hash)
+	return hex.EncodeToString(hash.Sum(nil)[:requestIDBytes])
+}
+
+// Version returns a number that increases with every request to stop or resume sales. It is never 0.
+func (s Sales) Version() uint64 { return s.Requests + 1 }
+
+// guardRequest rejects a change that is outdated, and otherwise records the request. The argument next is the result
+// of applying the change to c, and is c itself if the change has no effect.
+//
+// A request without an effect is recorded too. Otherwise, a delayed copy of the request could take effect later, and
+// a second stop would not invalidate a delayed request to end the first stop.
+func (c *Cluster) guardRequest(change Change, next *Cluster) (*Cluster, error) {
+	if change.Key == "" && change.Op != SetSales {
+		return next, nil
+	}
+	hasEffect := next != c
+	id := change.requestID()
+	if change.Key != "" && slices.Contains(c.Requests, id) {
+		rotatesLeader := change.Op == Handoff && change.Node == "" // This change has an effect every time.
+		if hasEffect && !rotatesLeader {
+			return nil, Refuse("a request with this Idempotency-Key was already applied, and a later request has " +
+				"overridden it: to make the change again, use a new key")
+		}
+		return c, nil
+	}
+	if hasEffect && change.IfSalesVersion != 0 && change.IfSalesVersion != c.Sales.Version() {
+		return nil, &RefusedError{Outdated: true, Reason: "nothing was changed, because another request has " +
+			"stopped or resumed sales in the meantime: check the current state, and then try again"}
+	}
+
+	if !hasEffect {
+		next = c.nextRevision(c.Members)
+	}
+	if change.Op == SetSales {
+		next.Sales.Requests = c.Sales.Requests + 1
+	}
+	if change.Key != "" {
+		retained := c.Requests[max(0, len(c.Requests)-MaxRequests+1):]
+		next.Requests = append(slices.Clone(retained), id)
+	}
+	return next, nil
+}

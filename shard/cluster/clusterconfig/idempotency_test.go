@@ -1,0 +1,104 @@
+package clusterconfig
+
+import (
+	"errors"
+	"strconv"
+	"testing"
+
+	"stockade/raftfsm/format"
+	"stockade/shard/cluster/placement"
+)
+
+func clusterOfFormat(version format.Version) *Cluster {
+	return &Cluster{
+		Format: version, Shards: 1, Replicas: 3, Hosts: placement.Table{{"a", "b", "c"}},
+		Members: []Member{newMember("a"), newMember("b"), newMember("c")},
+	}
+}
+
+func mustChange(t *testing.T, c *Cluster, changes ...Change) *Cluster {
+	t.Helper()
+	for _, change := range changes {
+		next, err := c.Changed(change)
+		if err != nil {
+			t.Fatalf("expected %+v to succeed, got %v", change, err)
+		}
+		c = next
+	}
+	return c
+}
+
+// TestDelayedChangeIsRejected applies some changes, and then one that was sent before the last of them.
+func TestDelayedChangeIsRejected(t *testing.T) {
+	stop := Change{Op: SetSales, Stop: true}
+	resume := Change{Op: SetSales}
+	keyed := func(change Change) Change {
+		change.Key = "key"
+		return change
+	}
+	ifVersion := func(change Change, version uint64) Change {
+		change.IfSalesVersion = version
+		return change
+	}
+	drain := keyed(Change{Op: Drain, Node: "a"})
+	token := Token{Name: "shop", Role: RoleSell, Hash: make([]byte, 32)}
+	putToken := keyed(Change{Op: SetToken, Token: token})
+	returns := keyed(Change{Op: SetReturns, Returns: 1000})
+	cases := map[string]struct {
+		applied      []Change
+		delayed      Change
+		wantOutdated bool
+	}{
+		"resume after a stop":          {[]Change{stop, keyed(resume), stop}, keyed(resume), false},
+		"stop after a resume":          {[]Change{keyed(stop), resume}, keyed(stop), false},
+		"resume that had no effect":    {[]Change{keyed(resume), stop}, keyed(resume), false},
+		"drain after an undrain":       {[]Change{drain, {Op: Undrain, Node: "a"}}, drain, false},
+		"token after its revocation":   {[]Change{putToken, {Op: RevokeToken, Token: token}}, putToken, false},
+		"earlier return window":        {[]Change{returns, {Op: SetReturns, Returns: 2000}}, returns, false},
+		"resume of an earlier stop":    {[]Change{stop, resume, stop}, ifVersion(resume, 2), true},
+		"resume after a repeated stop": {[]Change{stop, stop}, ifVersion(resume, 2), true},
+		"stop of an earlier state":     {[]Change{stop, resume}, ifVersion(stop, 1), true},
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			_, err := mustChange(t, clusterOfFormat(format.Rules), c.applied...).Changed(c.delayed)
+			if rejection, ok := errors.AsType[*RefusedError](err); !ok || rejection.Outdated != c.wantOutdated {
+				t.Errorf("expected a rejection with Outdated %t, got %#v", c.wantOutdated, err)
+			}
+
+			// Older leaders would drop the new fields, so format 5 must not use them.
+			old := mustChange(t, clusterOfFormat(format.Facts), append(c.applied, c.delayed)...)
+			if old.Requests != nil || old.Sales.Requests != 0 {
+				t.Errorf("expected no recorded requests in format 5, got %s", old.Record())
+			}
+		})
+	}
+}
+
+func TestRetryChangesNothing(t *testing.T) {
+	for _, change := range []Change{{Op: SetSales, Stop: true, IfSalesVersion: 1, Key: "key"}, {Op: Handoff, Key: "key"}} {
+		once := mustChange(t, clusterOfFormat(format.Rules), change)
+		if twice := mustChange(t, once, change); twice != once {
+			t.Errorf("expected a retry of %s to change nothing, got %s", change.Op, twice.Record())
+		}
+	}
+}
+
+func TestKeyOfDifferentChangeIsIndependent(t *testing.T) {
+	resume := Change{Op: SetSales, Key: "key"}
+	stop := Change{Op: SetSales, Stop: true, Key: "key"}
+	if c := mustChange(t, clusterOfFormat(format.Rules), resume, stop); !c.Sales.Turn.Stopped() {
+		t.Error("expected sales to be stopped, but they are running")
+	}
+}
+
+func TestRetainedRequestsAreBounded(t *testing.T) {
+	c := clusterOfFormat(format.Rules)
+	request := func(i int) *Change { return &Change{Op: SetSales, Key: strconv.Itoa(i)} }
+	for i := range MaxRequests + 1 {
+		c = mustChange(t, c, *request(i))
+	}
+	if len(c.Requests) != MaxRequests || c.Requests[0] != request(1).requestID() {
+		t.Errorf("expected the latest %d requests, got %d that start with %s", MaxRequests, len(c.Requests), c.Requests[0])
+	}
+}

@@ -1,0 +1,475 @@
+package clusterconfig
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
+	"stockade/raftfsm/format"
+	"stockade/shard/shardrpc"
+	"stockade/shard/transport/peerhttp"
+)
+
+// testNetwork are machines with a formation each, in one network.
+type testNetwork struct {
+	t       *testing.T
+	net     *memnet.Network
+	dir     string
+	base    Config
+	current atomic.Pointer[Cluster] // what changes are made of
+}
+
+// applyChange is what the leader of shard 0 does.
+func (h *testNetwork) applyChange(_ context.Context, change Change) (*Cluster, error) {
+	next, err := h.current.Load().Changed(change)
+	if err == nil {
+		h.current.Store(next)
+	}
+	return next, err
+}
+
+func newTestNetwork(t *testing.T, names ...string) *testNetwork {
+	h := &testNetwork{t: t, net: memnet.New(), dir: t.TempDir(), base: Config{Shards: 4, Retention: time.Hour, Newest: format.Newest}}
+	for _, name := range names {
+		h.base.Initial = append(h.base.Initial, Peer{shardrpc.NodeID(name), name})
+	}
+	return h
+}
+
+func (h *testNetwork) config(name string) Config {
+	cfg := h.base
+	cfg.NodeID, cfg.DataDir = shardrpc.NodeID(name), filepath.Join(h.dir, name)
+	return cfg
+}
+
+// runningNode is a formation that answers others.
+type runningNode struct {
+	*Formation
+	cluster *Cluster
+	server  *http.Server
+	served  chan struct{} // closed when the port is free
+}
+
+func (r *runningNode) stop(t *testing.T) {
+	_ = r.server.Close()
+	<-r.served
+	check(t, r.Close())
+}
+
+// requestListener is a port for requests alone.
+type requestListener struct{ net.Listener }
+
+// Accept implements net.Listener.
+func (l requestListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err == nil {
+		_, _ = io.ReadFull(c, make([]byte, len(peerhttp.Magic))) // the server notices that it is broken
+	}
+	return c, err
+}
+
+// start goes the way of a node that starts: it listens at an address, and dials by d.
+func (h *testNetwork) start(cfg Config, listen string, d Dialer) (*runningNode, error) {
+	f, err := Open(cfg, d, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, err
+	}
+	port, err := h.net.Host(string(cfg.NodeID)).Listen(listen)
+	check(h.t, err)
+	mux := http.NewServeMux()
+	f.OnChange(h.applyChange)
+	f.Register(mux)
+	r := &runningNode{Formation: f, server: peerhttp.NewServer(mux, slog.New(slog.DiscardHandler)), served: make(chan struct{})}
+	go func() {
+		_ = r.server.Serve(requestListener{port})
+		close(r.served)
+	}()
+	ctx, cancel := context.WithTimeout(h.t.Context(), 20*time.Second)
+	defer cancel()
+	if err = f.CheckReach(ctx, listen); err == nil {
+		r.cluster, err = f.Join(ctx)
+	}
+	if err != nil {
+		<-time.After(time.Second) // for the others to hear of it
+		r.stop(h.t)
+		return nil, err
+	}
+	h.current.CompareAndSwap(nil, r.cluster)
+	return r, nil
+}
+
+// startAll starts nodes side by side.
+func (h *testNetwork) startAll(cfgs ...Config) ([]*runningNode, []error) {
+	all, errs := make([]*runningNode, len(cfgs)), make([]error, len(cfgs))
+	var starts sync.WaitGroup
+	for i, cfg := range cfgs {
+		starts.Go(func() {
+			name := string(cfg.NodeID)
+			all[i], errs[i] = h.start(cfg, name, h.net.Host(name))
+		})
+	}
+	starts.Wait()
+	return all, errs
+}
+
+// formCluster starts nodes until the end of the test.
+func (h *testNetwork) formCluster(names ...string) []*runningNode {
+	h.t.Helper()
+	cfgs := make([]Config, len(names))
+	for i, name := range names {
+		cfgs[i] = h.config(name)
+	}
+	all, errs := h.startAll(cfgs...)
+	for i, err := range errs {
+		check(h.t, err)
+		h.t.Cleanup(func() { all[i].stop(h.t) })
+	}
+	return all
+}
+
+// mustFailToStart starts nodes that must fail.
+func (h *testNetwork) mustFailToStart(cfgs ...Config) []error {
+	h.t.Helper()
+	all, errs := h.startAll(cfgs...)
+	for _, r := range all {
+		if r != nil {
+			r.stop(h.t)
+			h.t.Fatalf("%s has started", r.Self().ID)
+		}
+	}
+	return errs
+}
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func assertErrorContains(t *testing.T, err error, want ...string) {
+	t.Helper()
+	for _, w := range want {
+		if err == nil || !strings.Contains(err.Error(), w) {
+			t.Errorf("%v does not say %q", err, w)
+		}
+	}
+}
+
+func readFile(t testing.TB, path string) []byte {
+	t.Helper()
+	b, err := os.ReadFile(path)
+	check(t, err)
+	return b
+}
+
+// Nothing forms without all nodes. One that waits says for whom and why.
+func TestBootstrapWaitsForAllNodes(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newTestNetwork(t, "n1", "n2", "n3")
+		for _, err := range h.mustFailToStart(h.config("n1"), h.config("n2")) {
+			assertErrorContains(t, err, "the cluster has not formed", "waiting for n3 at n3 for", "connection refused")
+		}
+		if _, err := os.Stat(filepath.Join(h.dir, "n1", clusterFile)); err == nil {
+			t.Fatal("a cluster was formed without n3")
+		}
+		all := h.formCluster("n1", "n2", "n3")
+		for _, r := range all {
+			if r.cluster.ID != all[0].cluster.ID || len(r.cluster.Members) != 3 {
+				t.Errorf("%s is in %+v", r.Self().ID, r.cluster)
+			}
+		}
+	})
+}
+
+func TestBootstrapReportsConflictingSettings(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newTestNetwork(t, "n1", "n2")
+		other := h.config("n2")
+		other.Shards, other.Retention = 8, 2*time.Hour
+		for _, err := range h.mustFailToStart(h.config("n1"), other) {
+			assertErrorContains(t, err, "conflicting cluster settings", "--shards", "4", "8", "retention", "same version and settings")
+		}
+	})
+}
+
+func TestBootstrapRequiresSameInitialCluster(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newTestNetwork(t, "n1", "n2")
+		other := h.config("n2")
+		other.Initial = append(append([]Peer{}, other.Initial...), Peer{ID: "n3", Addr: "n3"})
+		assertErrorContains(t, h.mustFailToStart(h.config("n1"), other)[0], "--initial-cluster: n1=n1,n2=n2", "n1=n1,n2=n2,n3=n3")
+	})
+}
+
+// natDialer is a network in which dialling some addresses arrives at others.
+type natDialer struct {
+	Dialer
+	to map[string]string
+}
+
+// Dial implements Dialer.
+func (d natDialer) Dial(ctx context.Context, node, addr string) (net.Conn, error) {
+	if to, ok := d.to[addr]; ok {
+		addr = to
+	}
+	return d.Dialer.Dial(ctx, node, addr)
+}
+
+func TestNoticesMixedUpAddresses(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newTestNetwork(t, "n1", "n2", "n3")
+		var other sync.WaitGroup
+		defer other.Wait()
+		other.Go(func() { h.mustFailToStart(h.config("n3")) })
+		_, err := h.start(h.config("n1"), "n1", natDialer{h.net.Host("n1"), map[string]string{"n2": "n3"}})
+		assertErrorContains(t, err, "should be", "check --initial-cluster")
+	})
+}
+
+// A node that lost its disk is not let back in under its old name.
+func TestWipedNodeIsRejected(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newTestNetwork(t, "n1", "n2", "n3")
+		all, errs := h.startAll(h.config("n1"), h.config("n2"), h.config("n3"))
+		for i, err := range errs {
+			check(t, err)
+			defer all[i].stop(t)
+		}
+		wiped := h.config("n3")
+		wiped.DataDir = filepath.Join(h.dir, "new")
+		_, err := h.start(wiped, "elsewhere", natDialer{h.net.Host("n3"), map[string]string{"n3": "elsewhere"}})
+		assertErrorContains(t, err, `node "n3" is a member`, "a different identity", "original data directory", "stockade cluster replace n3")
+	})
+}
+
+// A node that the cluster does not know joins it, whether it counts itself among the initial ones or
+// not, also when none of these is left, and takes over what is fixed for the cluster. At its next start it asks for the same.
+func TestNewNodeJoins(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newTestNetwork(t, "n1")
+		first := h.formCluster("n1")[0]
+		for _, initial := range [][]Peer{nil, {{"n1", "n1"}}, {{"n1", "n1"}, {"n9", "n9"}}, {{"n8", "n8"}, {"n9", "n9"}, {"n10", "n10"}}} {
+			cfg := h.config(fmt.Sprint("n", 7+len(initial)))
+			cfg.Initial, cfg.Shards, cfg.Retention, cfg.Address = initial, 7, time.Minute, string(cfg.NodeID)
+			cfg.Find = func(context.Context) ([]Peer, error) { return []Peer{{"n1", "n1"}}, nil }
+			joined, err := h.start(cfg, cfg.Address, h.net.Host(cfg.Address))
+			check(t, err)
+			if c := joined.cluster; c.ID != first.cluster.ID || !c.hasMember(joined.Self()) || !joined.Bootstrapped() {
+				t.Errorf("it is in %+v", c)
+			}
+			joined.stop(t)
+			found, _, err := Inspect(cfg.DataDir)
+			check(t, err)
+			if cfg.Shards, cfg.Retention = found.Shards, found.Retention; cfg.Shards != 4 || cfg.Retention != time.Hour {
+				t.Errorf("it was made for %+v", found)
+			}
+			again, err := h.start(cfg, cfg.Address, h.net.Host(cfg.Address))
+			check(t, err)
+			again.stop(t)
+		}
+	})
+}
+
+// A node that does not know the format of the cluster neither joins it, nor goes on, nor starts again.
+func TestNodeOfAnOlderVersion(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newTestNetwork(t, "n1")
+		first := h.formCluster("n1")[0]
+		const newer = format.Newest + 1
+		why := fmt.Sprintf("uses format %d, but this version of Stockade supports formats up to %d", newer, format.Newest)
+		next, err := first.cluster.Changed(Change{Op: Upgrade, Format: newer})
+		check(t, err)
+		if old, err := next.Changed(Change{Op: Upgrade, Format: format.Newest}); old != next {
+			t.Errorf("the cluster went back to format %d: %v", old.Format, err)
+		}
+		_, err = first.Adopt(next)
+		assertErrorContains(t, err, why)
+
+		first.cfg.Newest = newer
+		_, err = first.Adopt(next)
+		check(t, err)
+		late := h.config("n2")
+		late.Initial, late.Address = []Peer{{"n1", "n1"}}, "n2"
+		assertErrorContains(t, h.mustFailToStart(late)[0], why, "the same version as the other nodes")
+		copied := h.config("n1")
+		copied.DataDir = filepath.Join(h.dir, "copy")
+		check(t, os.CopyFS(copied.DataDir, os.DirFS(h.config("n1").DataDir)))
+		_, err = Open(copied, h.net.Host("n1"), slog.New(slog.DiscardHandler))
+		assertErrorContains(t, err, why)
+	})
+}
+
+// Who asks for a newer cluster gets it as soon as there is one, and otherwise the present one after a while.
+func TestFetchClusterWaitsForRevision(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newTestNetwork(t, "n1")
+		node := h.formCluster("n1")[0]
+		next, err := node.cluster.Changed(Change{Op: NewToken, Token: Token{Name: "shop", Role: RoleSell, Hash: make([]byte, sha256.Size)}})
+		check(t, err)
+		const late = 300 * time.Millisecond
+		time.AfterFunc(late, func() { _, _ = node.Adopt(next) })
+		for _, want := range []struct {
+			revision uint64
+			after    time.Duration
+		}{{0, 0}, {1, late}, {2, revisionWaitTimeout}} {
+			began := time.Now()
+			c, err := LookUp(t.Context(), h.net.Host("router"), h.base.Initial, want.revision)
+			check(t, err)
+			if took := time.Since(began); c.Revision != min(want.revision, 1) || took != want.after {
+				t.Errorf("asked for revision %d, got %d after %v", want.revision, c.Revision, took)
+			}
+		}
+	})
+}
+
+// A node that crashed after the others had formed the cluster, and before it
+// knew, learns it from them.
+func TestLatecomerAdoptsTheCluster(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newTestNetwork(t, "n1", "n2", "n3")
+		all, _ := h.startAll(h.config("n1"), h.config("n2"), h.config("n3"))
+		for _, r := range all {
+			check(t, r.SetBootstrapped())
+		}
+		defer all[0].stop(t)
+		defer all[1].stop(t)
+		formed := all[2].cluster.ID
+		all[2].dir.id.ClusterID = ""
+		check(t, all[2].dir.saveIdentity())
+		check(t, os.Remove(all[2].dir.filePath(clusterFile)))
+		all[2].stop(t)
+		if late := h.formCluster("n3")[0]; late.cluster.ID != formed || late.Bootstrapped() {
+			t.Errorf("it is in cluster %s, the others in %s; bootstrapped: %v", late.cluster.ID, formed, late.Bootstrapped())
+		}
+	})
+}
+
+// A later start finds what the first one made, and compares what it is asked for.
+func TestRestartChecksSettings(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newTestNetwork(t, "n1")
+		first, err := h.start(h.config("n1"), "n1", h.net.Host("n1"))
+		check(t, err)
+		check(t, first.SetBootstrapped())
+		first.stop(t)
+
+		other := h.config("n1")
+		other.Initial = append(other.Initial, Peer{ID: "n2", Addr: "n2"})
+		assertErrorContains(t, h.mustFailToStart(other)[0], "formed by n1", "lists n1, n2", "--initial-cluster")
+		other = h.config("n1")
+		other.Retention = time.Minute
+		assertErrorContains(t, h.mustFailToStart(other)[0], "retention period of 1h", "configured for 1m")
+
+		h.base.Initial = nil
+		again, err := h.start(h.config("n1"), "n1", h.net.Host("n1"))
+		check(t, err)
+		if again.Self().Incarnation != first.Self().Incarnation || again.cluster.ID != first.cluster.ID || !again.Formed() || !again.Bootstrapped() {
+			t.Errorf("%+v in %+v became %+v in %+v", first.Self(), first.cluster, again.Self(), again.cluster)
+		}
+		again.stop(t)
+
+		check(t, os.Remove(filepath.Join(h.dir, "n1", clusterFile)))
+		assertErrorContains(t, h.mustFailToStart(h.config("n1"))[0], clusterFile, "is missing", "copy the file")
+	})
+}
+
+func TestFirstStartRequiresInitialCluster(t *testing.T) {
+	assertErrorContains(t, newTestNetwork(t).mustFailToStart(newTestNetwork(t).config("n1"))[0], "--initial-cluster")
+}
+
+// Two processes with the same id are noticed while the cluster forms.
+func TestBootstrapDetectsDuplicateNode(t *testing.T) {
+	a := newBootstrap(twoNodeConfig(), Member{ID: "a", Incarnation: newIncarnation()}, nil)
+	for i, want := range []string{"", "running twice"} {
+		in := a.ownHello()
+		in.ID, in.Incarnation = "b", newIncarnation()
+		_, err := a.handleHello(t.Context(), in)
+		if got := err != nil; got != (want != "") || got && !strings.Contains(err.Error(), want) {
+			t.Errorf("hello %d: %v, want %q", i, err, want)
+		}
+	}
+}
+
+// Whoever knows the members computes the same ids; the secret is another hash,
+// and one member more or less changes both.
+func TestClusterIdentity(t *testing.T) {
+	cfg := twoNodeConfig()
+	a, b := Member{ID: "a", Incarnation: strings.Repeat("1", 32)}, Member{ID: "b", Incarnation: strings.Repeat("2", 32)}
+	one, two := newCluster(cfg, []Member{a, b}), newCluster(cfg, []Member{b, a})
+	if one.ID != two.ID || one.HashSecret != two.HashSecret {
+		t.Error("the order of members matters")
+	}
+	other := newCluster(cfg, []Member{a})
+	if one.ID == other.ID || one.HashSecret == other.HashSecret || one.ID == one.HashSecret {
+		t.Error("ids and secrets are not different")
+	}
+	check(t, one.validate("file"))
+}
+
+// A node that the others can't reach at the address they know does not start, neither the
+// first time, when the cluster would form without ever hearing from it again, nor later.
+func TestUnreachableNodeDoesNotStart(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newTestNetwork(t, "n1", "n2")
+		_, err := h.start(h.config("n1"), "elsewhere", h.net.Host("n1"))
+		assertErrorContains(t, err, `expect node "n1" at n1`, "its peer port elsewhere", "connection refused", "--peer n1", "--initial-cluster")
+
+		all, _ := h.startAll(h.config("n1"), h.config("n2"))
+		all[0].stop(t)
+		defer all[1].stop(t)
+		later := h.config("n1")
+		later.Initial = nil
+		_, err = h.start(later, "elsewhere", h.net.Host("n1"))
+		assertErrorContains(t, err, `expect node "n1" at n1`, "its peer port elsewhere", "--peer n1")
+		_, err = h.start(later, "elsewhere", natDialer{h.net.Host("n1"), map[string]string{"n1": "n2"}})
+		assertErrorContains(t, err, `expect node "n1" at n1`, "a different node responds at that address")
+
+		behind, err := h.start(later, "elsewhere", natDialer{h.net.Host("n1"), map[string]string{"n1": "elsewhere"}})
+		check(t, err)
+		behind.stop(t)
+	})
+}
+
+// Most of the others refuse a node that got the data directory of another cluster.
+func TestDirectoryOfAnotherCluster(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h, other := newTestNetwork(t, "n1", "n2", "n3"), newTestNetwork(t, "n1", "n2", "n3")
+		strangers, _ := other.startAll(other.config("n1"), other.config("n2"), other.config("n3"))
+		for _, r := range strangers {
+			r.stop(t)
+		}
+		all, _ := h.startAll(h.config("n1"), h.config("n2"), h.config("n3"))
+		defer all[0].stop(t)
+		defer all[2].stop(t)
+		check(t, all[0].Confirm(t.Context())) // it has just formed
+		all[1].stop(t)
+		wrong, err := h.start(other.config("n2"), "n2", h.net.Host("n2"))
+		check(t, err)
+		assertErrorContains(t, wrong.Confirm(t.Context()), "rejected data directory "+filepath.Join(other.dir, "n2"), "a different identity", "original data directory")
+		wrong.stop(t)
+		right := h.formCluster("n2")[0]
+		check(t, right.Confirm(t.Context()))
+	})
+}
+
+// Nodes compare Settings byte for byte, so it must equal the text that released versions send.
+func TestSettingsFingerprintIsStable(t *testing.T) {
+	c := Cluster{Shards: 6, RetentionMS: (15 * time.Minute).Milliseconds()}
+	if got, want := c.Settings(), "6 shards, a retention of 15m0s"; got != want {
+		t.Errorf("Settings() = %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,47 @@
+package shard
+
+import (
+	"context"
+	"math"
+	"sync/atomic"
+	"testing"
+
+	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/shardrpc"
+)
+
+// A follower with less memory than the others is full. Its leader hears of it and takes no new reservations, until
+// there is room again.
+func TestFullFollowerStopsNewReservations(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		var used atomic.Uint64
+		c := newTestCluster(t, 3, 1, nil)
+		c.configureNode = func(cfg *Config) {
+			if cfg.NodeID == "n3" {
+				cfg.Memory = func() float64 { return math.Float64frombits(used.Load()) }
+			}
+		}
+		c.startAll()
+		defer c.stopAll()
+		c.waitForPlacement()
+		leader := c.waitForLeader(0)
+		if leader.ID() == "n3" {
+			t.Fatal("the follower leads")
+		}
+		c.createSKU(leader, 0, "a")
+		next := 0
+		reserve := func() shardrpc.Response {
+			next++
+			command := &allocator.Reserve{Key: allocator.Key{byte(next), byte(next >> 8)}, TTL: 1000, Lines: []allocator.Line{{SKU: "a", Quantity: 1}}}
+			return leader.Dispatcher().Do(context.Background(), 0, command.AppendTo(nil))
+		}
+		for _, step := range []struct {
+			used float64
+			want shardrpc.Outcome
+		}{{0.9, shardrpc.Applied}, {1, shardrpc.NotApplied}, {0.9, shardrpc.Applied}} {
+			used.Store(math.Float64bits(step.used))
+			eventually(t, "reservations are taken only if there is room", func() bool { return reserve().Outcome == step.want })
+		}
+	})
+}

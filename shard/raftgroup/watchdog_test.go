@@ -1,0 +1,80 @@
+package raftgroup
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/simtime"
+)
+
+// Hazard: an interrupted transfer can wedge a group (issue 696). A transfer to
+// a node that does not answer shows how one looks: the leader refuses
+// everything until it is over.
+func TestLeadershipTransferIsDetected(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		leader, target := waitForLeader(t, startReplicas(t, "a", "b"))
+		if leader.isTransferringLeadership(context.Background()) {
+			t.Fatal("a transfer goes on before it began")
+		}
+		commitNextRecord(t, leader)
+		eventually(t, "the follower has everything", func() bool {
+			lag, heard := leader.Lags()[target.cfg.Self]
+			return heard && lag == 0
+		})
+		release := stallDisk(target)
+		defer release()
+		leader.Raft.Barrier(0) // the target has to write it before it can be elected
+		result := make(chan error, 1)
+		go func() { result <- leader.HandOver(context.Background(), "") }()
+		eventually(t, "the transfer is seen", func() bool { return leader.isTransferringLeadership(context.Background()) })
+		t.Log("the transfer ended:", <-result) // it timed out, or went through in the last moment
+	})
+}
+
+func TestTransferTimer(t *testing.T) {
+	var w transferTimer
+	now := time.Now()
+	steps := []struct {
+		after        time.Duration
+		transferring bool
+		want         bool
+	}{
+		{0, false, false}, {2 * time.Second, true, false}, {8 * time.Second, true, false},
+		{9 * time.Second, false, false}, {10 * time.Second, true, false}, {19 * time.Second, true, false},
+		{20 * time.Second, true, true},
+	}
+	for _, s := range steps {
+		if got := w.isOverdue(now.Add(s.after), s.transferring); got != s.want {
+			t.Errorf("after %v: %v", s.after, got)
+		}
+	}
+}
+
+// Hazard: a follower can be wedged while its heartbeats are fine (issue 612).
+func TestStuckFollowerIsNoticed(t *testing.T) {
+	began := time.Now()
+	steps := []struct {
+		after time.Duration
+		state followerState
+		want  bool
+	}{
+		{0, followerState{lag: 5, matched: 7, responsive: true}, false},
+		{9 * time.Second, followerState{lag: 9, matched: 7, responsive: true}, false},
+		{10 * time.Second, followerState{lag: 9, matched: 8, responsive: true}, false}, // it moved
+		{19 * time.Second, followerState{lag: 20, matched: 8, responsive: true}, false},
+		{20 * time.Second, followerState{lag: 20, matched: 8, responsive: true}, true},
+		{22 * time.Second, followerState{lag: 20, matched: 8, responsive: true}, false}, // once a minute
+		{81 * time.Second, followerState{lag: 20, matched: 8, responsive: true}, true},
+		{100 * time.Second, followerState{lag: 20, matched: 8}, false}, // it is gone, which others say
+		{120 * time.Second, followerState{lag: 0, matched: 28, responsive: true}, false},
+		{200 * time.Second, followerState{lag: 1, matched: 28, responsive: true}, false}, // idle until now
+		{202 * time.Second, followerState{lag: 0, matched: 29, responsive: true}, false},
+	}
+	var w stuckFollowerDetector
+	for _, s := range steps {
+		if got := w.shouldAlarm(began.Add(s.after), s.state); got != s.want {
+			t.Errorf("after %v: %v", s.after, got)
+		}
+	}
+}

@@ -1,0 +1,35 @@
+package shard
+
+import (
+	"testing"
+
+	"stockade/allocator"
+	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
+)
+
+// TestFullyConnectedNodeLeadsDuringPartialPartition has the node lead that reaches both ends of a link that is cut, until it works again.
+func TestFullyConnectedNodeLeadsDuringPartialPartition(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 3, nil)
+		c.net = slowNetwork(0)
+		c.startAll()
+		defer c.stopAll()
+		c.waitForPlacement()
+		cut := func(wires *memnet.Wires, stop bool) {
+			wires.Cut("n1", "n2", stop)
+			wires.Cut("n2", "n1", stop)
+		}
+		cut(c.net.Wires(), true)
+		eventually(t, "n3 leads all shards", func() bool {
+			for shard := range allocator.ShardID(3) {
+				if !c.nodes["n3"].replica(shard).isReadyLeader() {
+					return false
+				}
+			}
+			return true
+		})
+		cut(c.net.Wires(), false)
+		c.waitForPlacement()
+	})
+}
