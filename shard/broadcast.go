@@ -2,13 +2,13 @@ package shard
 
 import "sync"
 
-// broadcast wakes everyone who waits. The zero value is ready.
+// broadcast is a signal that wakes all waiting goroutines. The zero value is ready to use.
 type broadcast struct {
 	mu sync.Mutex
-	ch chan struct{} // nil: nobody waits
+	ch chan struct{} // ch is nil while no goroutine waits.
 }
 
-// nextSignal is closed by the next call of all.
+// nextSignal returns a channel that the next call of wakeAll closes.
 func (b *broadcast) nextSignal() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -18,7 +18,7 @@ func (b *broadcast) nextSignal() <-chan struct{} {
 	return b.ch
 }
 
-// wakeAll wakes who waits. It does not block.
+// wakeAll wakes all waiting goroutines. It does not block.
 func (b *broadcast) wakeAll() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

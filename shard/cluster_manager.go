@@ -18,41 +18,41 @@ import (
 	"stockade/shard/transport/peerport"
 )
 
-// How a node follows the cluster while nodes come and go. What the cluster is stands in the log of
-// shard 0, as its record; each node keeps a copy. The leader of shard 0 changes it (Change). A node
-// adopts what is newer, opens the replicas that it shall have, and deletes those that it had; groups
-// are changed by their leaders (placer.go).
+// This file keeps a node in step with the cluster configuration while nodes join and leave. The authoritative
+// configuration is in the log of shard 0, and each node keeps a copy. Only the leader of shard 0 changes it
+// (Change). Each node adopts newer revisions, opens the replicas that are assigned to it, and deletes those that
+// have moved away. The leader of each shard changes the membership of its own Raft group (placer.go).
 
-// reconcileInterval is how often a node looks whether it has the replicas that it should have.
+// reconcileInterval is how often a node compares its replicas with the cluster configuration.
 const reconcileInterval = time.Second
 
-// notifyPeersTimeout bounds how long a change waits until the other nodes know of it.
+// notifyPeersTimeout limits how long a configuration change waits for the other nodes to adopt it.
 const notifyPeersTimeout = 500 * time.Millisecond
 
-// clusterManager is a node's part in the cluster that its members agree on.
+// clusterManager changes the cluster configuration, and applies new revisions of it to this node.
 type clusterManager struct {
 	clusterConfig  *clusterconfig.Formation
 	network        peerport.Network
-	newestFormat   format.Version    // that this node knows
-	rollbackWindow rollbackWindow    // from that to the format that the cluster uses
-	peers          *Peers            // these are set before a replica runs
-	streams        *peernet.Endpoint // to the other nodes
+	newestFormat   format.Version    // The newest format that this node supports.
+	rollbackWindow rollbackWindow    // Times the automatic upgrade to newestFormat.
+	peers          *Peers            // peers and streams are set before any replica runs.
+	streams        *peernet.Endpoint // The connections to the other nodes.
 	replicas       *replicaSet
-	localStatus    func(context.Context) (shardrpc.Status, error) // of this node
+	localStatus    func(context.Context) (shardrpc.Status, error)
 	fatal          func(error)
 	log            *slog.Logger
 
-	wakeCh       chan struct{}  // the cluster may have changed
-	running      sync.WaitGroup // follow
-	changePermit chan struct{}  // has a place for the one who changes the cluster here
-	adoptMu      sync.Mutex     // held while it adopts one
+	wakeCh       chan struct{}  // Signals that the configuration may have changed.
+	running      sync.WaitGroup // Tracks the goroutine of run.
+	changePermit chan struct{}  // A semaphore that admits one change at a time.
+	adoptMu      sync.Mutex     // Held while a configuration is being adopted.
 }
 
-// Cluster is the newest cluster that the node knows.
+// Cluster returns the newest cluster configuration that the node knows.
 func (m *clusterManager) Cluster() *clusterconfig.Cluster { return m.clusterConfig.Cluster() }
 
-// Change changes the cluster, here or by asking the other nodes. The error is a
-// clusterconfig.RefusedError if the change can't work.
+// Change changes the cluster configuration and returns the result. If this node does not lead shard 0, it forwards
+// the change to the other nodes. The error is a clusterconfig.RejectedError if the change is invalid.
 func (m *clusterManager) Change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
 	c, err := m.changeAsLeader(ctx, change)
 	if !errors.Is(err, clusterconfig.ErrNotHere) {
@@ -64,7 +64,8 @@ func (m *clusterManager) Change(ctx context.Context, change clusterconfig.Change
 	return c, err
 }
 
-// changeAsLeader changes the cluster if this node leads shard 0, also while that is being restored.
+// changeAsLeader commits a configuration change to the log of shard 0. This also works during a restore. It returns
+// clusterconfig.ErrNotLeader if this node does not lead shard 0.
 func (m *clusterManager) changeAsLeader(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
 	select {
 	case m.changePermit <- struct{}{}:
@@ -89,7 +90,8 @@ func (m *clusterManager) changeAsLeader(ctx context.Context, change clusterconfi
 	}
 	record := raftfsm.Record{Revision: next.Revision, Content: string(next.Record())}
 	changed := make(chan error, 1)
-	go func() { changed <- raftfsm.SetRecord(r.group.Raft, current.Format, record) }() // ends with the term, or with Raft
+	// The goroutine exits at the latest when the term ends or Raft shuts down.
+	go func() { changed <- raftfsm.SetRecord(r.group.Raft, current.Format, record) }()
 	select {
 	case err = <-changed:
 	case <-ctx.Done():
@@ -98,14 +100,16 @@ func (m *clusterManager) changeAsLeader(ctx context.Context, change clusterconfi
 	if err != nil {
 		return nil, fmt.Errorf("the outcome of the cluster change is unknown: %w", err)
 	}
-	m.log.Info("cluster configuration changed", "change", string(change.Op), "of", string(change.Node)+string(change.Member.ID)+change.Token.Name, "revision", next.Revision)
+	m.log.Info("cluster configuration changed",
+		"change", string(change.Op), "of", string(change.Node)+string(change.Member.ID)+change.Token.Name, "revision", next.Revision)
 	if err = m.adoptConfig(next); err == nil {
 		m.notifyPeers(ctx)
 	}
 	return next, err
 }
 
-// notifyPeers has the nodes that can be reached adopt the cluster: who makes a token wants to use it anywhere.
+// notifyPeers makes the connected nodes adopt the current configuration. For example, a new API token must work on
+// every node as soon as its creation returns.
 func (m *clusterManager) notifyPeers(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, notifyPeersTimeout)
 	defer cancel()
@@ -118,7 +122,8 @@ func (m *clusterManager) notifyPeers(ctx context.Context) {
 	m.clusterConfig.Tell(ctx, connected)
 }
 
-// committedConfig is the cluster as the log of shard 0 has it. Until it is changed that has none.
+// committedConfig returns the configuration in the state of r, a replica of shard 0. The log contains no
+// configuration before the first change, so committedConfig then returns the node's own copy.
 func (m *clusterManager) committedConfig(r *replica) (*clusterconfig.Cluster, error) {
 	if record := r.fsm.Record(); record.Revision > 0 {
 		return clusterconfig.Parse([]byte(record.Content), "the cluster configuration in shard 0")
@@ -126,22 +131,25 @@ func (m *clusterManager) committedConfig(r *replica) (*clusterconfig.Cluster, er
 	return m.Cluster(), nil
 }
 
-// checkChange refuses a change that does not fit how the nodes and shards are now.
-func (m *clusterManager) checkChange(ctx context.Context, current *clusterconfig.Cluster, change clusterconfig.Change) error {
+// checkChange returns an error if the current state of the nodes and shards does not allow a change.
+func (m *clusterManager) checkChange(
+	ctx context.Context, current *clusterconfig.Cluster, change clusterconfig.Change,
+) error {
 	if change.Op == clusterconfig.Replace && m.isReachable(change.Node) {
 		return clusterconfig.Refuse("cannot replace node %s because it is running: replace is only for a node that has lost its data; to decommission a node, use stockade cluster remove", change.Node)
 	}
 	if change.Format > current.Format && m.commonFormat(ctx, current) < change.Format {
 		return clusterconfig.Refuse("not all nodes support format %d", change.Format)
 	}
-	if known, _ := current.Member(change.Member.ID); change.Op == clusterconfig.Join && known.Incarnation != change.Member.Incarnation {
+	known, _ := current.Member(change.Member.ID)
+	if change.Op == clusterconfig.Join && known.Incarnation != change.Member.Incarnation {
 		if err := clusterconfig.Meet(ctx, m.network, change.Member); err != nil {
 			return err
 		}
 	}
-	// A node that knows a changed cluster leaves the first entries of its groups to others. So all
-	// groups must have begun before the first change. For a restore they have: it closes them first.
-	// And a split needs one that can take over.
+	// A node with a revision above 0 does not bootstrap its Raft groups, so every shard must have a leader before
+	// the first change. A split also needs leaders, which take over from shard 0. A restore needs no check, because
+	// it has already closed all shards through their leaders.
 	if current.Revision > 0 && change.Op != clusterconfig.Split || change.Op == clusterconfig.NewSecret {
 		return nil
 	}
@@ -161,25 +169,28 @@ func (m *clusterManager) checkChange(ctx context.Context, current *clusterconfig
 	return nil
 }
 
-// isReachable reports whether a node is there.
+// isReachable reports whether id is this node or a connected peer.
 func (m *clusterManager) isReachable(id shardrpc.NodeID) bool {
-	return id == m.clusterConfig.Self().ID || slices.ContainsFunc(m.peers.list(), func(p peer) bool { return p.ID == id && p.client.Down().IsZero() })
+	if id == m.clusterConfig.Self().ID {
+		return true
+	}
+	return slices.ContainsFunc(m.peers.list(), func(p peer) bool { return p.ID == id && p.client.Down().IsZero() })
 }
 
-// collectStatuses is what all nodes that can be reached say of themselves.
+// collectStatuses returns the statuses of this node and of all connected nodes that respond.
 func (m *clusterManager) collectStatuses(ctx context.Context) []shardrpc.Status {
-	self, _ := m.localStatus(ctx) // it never fails
+	self, _ := m.localStatus(ctx) // The local call never fails.
 	return append(m.peers.fetchStatuses(ctx, m.peers.connectedIDs()), self)
 }
 
-// Relocate says where another node's peer port is now. Connections that work stay.
+// SetPeerAddress records a new address for another node's peer port. Working connections stay open.
 func (m *clusterManager) Relocate(id shardrpc.NodeID, addr string) {
 	if m.peers.Relocate(id, addr) {
 		m.log.Info("node address changed", "peer", string(id), "address", addr)
 	}
 }
 
-// fetchConfigByID fetches the cluster of a node that says that it knows a newer one.
+// fetchConfigByID calls fetchConfig for the peer with the given ID. It ignores unknown IDs.
 func (m *clusterManager) fetchConfigByID(ctx context.Context, from shardrpc.NodeID) {
 	for _, p := range m.peers.list() {
 		if p.ID == from {
@@ -188,7 +199,7 @@ func (m *clusterManager) fetchConfigByID(ctx context.Context, from shardrpc.Node
 	}
 }
 
-// fetchConfig asks a node that knows a newer cluster for it.
+// fetchConfig fetches and adopts the configuration of a node that has announced a newer revision.
 func (m *clusterManager) fetchConfig(ctx context.Context, from clusterconfig.Peer) {
 	c, err := clusterconfig.LookUp(ctx, m.network, []clusterconfig.Peer{from}, 0)
 	if err == nil {
@@ -199,8 +210,8 @@ func (m *clusterManager) fetchConfig(ctx context.Context, from clusterconfig.Pee
 	}
 }
 
-// adoptConfig takes over a cluster if it is newer than the one that the node knows. A node that is no member
-// of it can't go on.
+// adoptConfig switches to the configuration c if it is newer than the node's own. Any error is fatal for the node,
+// for example if the node is no longer a member.
 func (m *clusterManager) adoptConfig(c *clusterconfig.Cluster) error {
 	m.adoptMu.Lock()
 	defer m.adoptMu.Unlock()
@@ -221,7 +232,7 @@ func (m *clusterManager) adoptConfig(c *clusterconfig.Cluster) error {
 	return err
 }
 
-// wake makes follow look at once.
+// wake makes run reconcile immediately.
 func (m *clusterManager) wake() {
 	select {
 	case m.wakeCh <- struct{}{}:
@@ -229,7 +240,7 @@ func (m *clusterManager) wake() {
 	}
 }
 
-// run keeps the node in step with the cluster until ctx ends.
+// run keeps the node in step with the cluster configuration until ctx ends.
 func (m *clusterManager) run(ctx context.Context) {
 	tick := time.NewTicker(reconcileInterval)
 	defer tick.Stop()
@@ -238,7 +249,7 @@ func (m *clusterManager) run(ctx context.Context) {
 			if c, err := m.committedConfig(r); err != nil {
 				m.fatal(err)
 			} else {
-				_ = m.adoptConfig(c) // it has told
+				_ = m.adoptConfig(c) // adoptConfig reports its error as fatal.
 			}
 		}
 		if err := m.reconcileReplicas(ctx); err != nil && ctx.Err() == nil {
@@ -257,18 +268,21 @@ func (m *clusterManager) run(ctx context.Context) {
 	}
 }
 
-// waitUntilStopped returns when follow has, or when ctx ends: it may wait for a disk that hangs.
+// waitUntilStopped waits for run to return. It gives up when ctx ends, because run may be blocked on a hung disk.
 func (m *clusterManager) waitUntilStopped(ctx context.Context) {
 	stopped := make(chan struct{})
-	go func() { m.running.Wait(); close(stopped) }()
+	go func() {
+		m.running.Wait()
+		close(stopped)
+	}()
 	select {
 	case <-stopped:
 	case <-ctx.Done():
 	}
 }
 
-// reconcileReplicas opens the replicas that the node shall have and has not, and ends the others when their
-// groups don't need them any more.
+// reconcileReplicas opens the missing replicas that the configuration assigns to this node. It removes unassigned
+// replicas once they have left their Raft groups.
 func (m *clusterManager) reconcileReplicas(ctx context.Context) error {
 	self := string(m.clusterConfig.Self().ID)
 	for s, hosts := range m.Cluster().Hosts {
@@ -289,9 +303,10 @@ func (m *clusterManager) reconcileReplicas(ctx context.Context) error {
 	return nil
 }
 
-// closeUnusedConnections ends the connections to who is neither a member nor in a group that has a replica here.
+// closeUnusedConnections disconnects from servers that are neither cluster members nor in the Raft group of a local
+// replica.
 func (m *clusterManager) closeUnusedConnections() {
-	m.adoptMu.Lock() // nobody becomes a member meanwhile
+	m.adoptMu.Lock() // No member can be added meanwhile.
 	defer m.adoptMu.Unlock()
 	wanted := make(map[string]bool)
 	for _, member := range m.Cluster().Members {
@@ -306,8 +321,9 @@ func (m *clusterManager) closeUnusedConnections() {
 	m.streams.Retain(func(name string) bool { return wanted[name] })
 }
 
-// hasLeftGroup reports whether a replica has left its group. The group's leader must say so, by a configuration that is
-// at least as new as the replica's own: one that left and came back may have entries that others need.
+// hasLeftGroup reports whether the group's leader confirms that r is no longer a member. The leader's Raft
+// configuration must be at least as new as the replica's own, because a replica that left and rejoined may have
+// entries that the group needs.
 func (m *clusterManager) hasLeftGroup(ctx context.Context, r *replica) bool {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -315,7 +331,9 @@ func (m *clusterManager) hasLeftGroup(ctx context.Context, r *replica) bool {
 	for _, s := range m.collectStatuses(ctx) {
 		for i := range s.Shards {
 			shardStatus := &s.Shards[i]
-			if shardStatus.Shard == r.shard && len(shardStatus.Servers) > 0 && shardStatus.Configuration >= ownConfigIndex && !slices.Contains(shardStatus.Servers, m.clusterConfig.Self().Server()) {
+			isCurrent := shardStatus.Shard == r.shard && len(shardStatus.Servers) > 0 &&
+				shardStatus.Configuration >= ownConfigIndex
+			if isCurrent && !slices.Contains(shardStatus.Servers, m.clusterConfig.Self().Server()) {
 				return true
 			}
 		}
@@ -323,8 +341,9 @@ func (m *clusterManager) hasLeftGroup(ctx context.Context, r *replica) bool {
 	return false
 }
 
-// reportZoneChange tells the cluster in which zone this node was started, if that is another one than before. An older
-// leader of shard 0 leaves it as it is, and is asked again. A node that was removed must not ask: it would join.
+// reportZoneChange updates this node's zone in the configuration if the node was restarted with a different zone. A
+// leader of shard 0 with an older version ignores the update, so it is repeated on every call. A removed node must
+// not send the update, because that would make it join again.
 func (m *clusterManager) reportZoneChange(ctx context.Context) {
 	self := m.clusterConfig.Self()
 	if known, _ := m.Cluster().Member(self.ID); known.Incarnation != self.Incarnation || known.Zone == self.Zone {
@@ -337,8 +356,8 @@ func (m *clusterManager) reportZoneChange(ctx context.Context) {
 	}
 }
 
-// finishRemovals ends the membership of nodes that were removed, when no group has them any more. The
-// leader of shard 0 does it.
+// finishRemovals deletes a leaving node from the configuration once no Raft group contains it. It acts only on the
+// leader of shard 0, and handles one node per call.
 func (m *clusterManager) finishRemovals(ctx context.Context) {
 	if r := m.replicas.get(0); r == nil || !r.isReadyLeader() {
 		return
@@ -350,14 +369,16 @@ func (m *clusterManager) finishRemovals(ctx context.Context) {
 	}
 	statusCtx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	if leaving := cluster.Members[i]; isAbsentFromAllGroups(m.collectStatuses(statusCtx), cluster.Shards, leaving.Server()) {
+	leaving := cluster.Members[i]
+	if isAbsentFromAllGroups(m.collectStatuses(statusCtx), cluster.Shards, leaving.Server()) {
 		if _, err := m.changeAsLeader(ctx, clusterconfig.Forget(leaving.ID)); err != nil {
 			m.log.Info("cannot complete node removal yet", "of", string(leaving.ID), "error", err)
 		}
 	}
 }
 
-// isAbsentFromAllGroups reports whether the leaders of all shards say that a server is in none of their groups.
+// isAbsentFromAllGroups reports whether the statuses include a leader for every shard, and none of the latest
+// leaders has server in its Raft group.
 func isAbsentFromAllGroups(all []shardrpc.Status, shards int, server string) bool {
 	type leaderReport struct {
 		term uint64

@@ -20,80 +20,81 @@ import (
 )
 
 const (
-	// DefaultShards has each of three nodes lead two, and leaves something to lead for three more.
-	// Each further shard makes entries smaller, and it is their number that costs.
+	// DefaultShards is the default number of shards. Each of three nodes leads two, and a cluster of up to six
+	// nodes has a shard for each to lead. More shards mean smaller and more numerous log entries, and the cost of
+	// replication depends on the number of entries.
 	DefaultShards = 6
 )
 
-// Config is what a Node is made from. It does not change afterwards. Start from
-// DefaultConfig.
+// Config configures a Node. It does not change after Open. Start from DefaultConfig.
 type Config struct {
-	clusterconfig.Config        // who the node is, and its cluster
-	Listen               string // address of the peer port
+	clusterconfig.Config        // The identity of the node and its cluster.
+	Listen               string // The address that the peer port listens on.
 
 	Timing  Timing
 	Storage Storage
 
-	ReturnsFor time.Duration // how long sold units can be returned at least, until it is set for the cluster
+	// ReturnWindow applies until a return window is set for the whole cluster.
+	ReturnsFor time.Duration
 
-	Version, HTTP, Ops string // what Status says of this node
+	Version, HTTP, Ops string // The node reports these in its shardrpc.Status.
 
-	// Samples tells what the process has seen in each second after one; see shardrpc.Node. It may be
-	// nil.
+	// ConsoleSamples returns the encoded per-second statistics of this process that are newer than after. See
+	// shardrpc.Node. It may be nil.
 	Samples func(after int64) []byte
 
-	// History keeps and tells a part of the cluster's history; see shardrpc.Node. nil: there is none.
-	History func(ctx context.Context, question []byte) ([]byte, error)
+	// SalesHistory handles an encoded request for this node's part of the sales history. See shardrpc.Node. It is
+	// nil if the node stores no sales history.
+	History func(ctx context.Context, request []byte) ([]byte, error)
 
-	// Memory tells which part is used of what may live in the process's memory. From 1 on the shards that have
-	// a replica here take no new reservations. nil: there is always room.
+	// MemoryUsage returns the size of the live data as a fraction of its limit. At 1 or above, the shards with a
+	// replica on this node reject new reservations. If MemoryUsage is nil, there is no limit.
 	Memory func() float64
 
-	// Movable: the others learn where this node is by gossip (Node.Relocate), so that its
-	// address may be another than they were started with: Listen.
+	// GossipsAddress is true if the other nodes learn this node's address through gossip (Node.SetPeerAddress).
+	// Listen may then differ from the address in their configuration.
 	Movable bool
-	Network peerport.Network      // nil: TCP
-	Files   wal.Files             // for the journal's segments; nil: the machine's
-	Clock   raftfsm.Clock         // nil: the machine's
-	Logger  *slog.Logger          // nil: slog.Default()
-	Metrics prometheus.Registerer // of this node alone; nil: metrics are kept and not registered
-	Traces  *trace.Exporter       // nil: nothing is traced
+	Network peerport.Network      // Defaults to TCP.
+	Files   wal.Files             // Stores the WAL segments. Defaults to real files.
+	Clock   raftfsm.Clock         // Defaults to the system clock.
+	Logger  *slog.Logger          // Defaults to slog.Default().
+	Metrics prometheus.Registerer // For this node only. If nil, no metrics are registered.
+	Traces  *trace.Exporter       // If nil, tracing is off.
 }
 
-// Timing holds the times of a node. They may differ between nodes, but should
-// not differ much.
+// Timing holds the timeouts of a node. They may differ between nodes, but should not differ much.
 type Timing struct {
-	// Election is Raft's heartbeat and election timeout: a follower that heard
-	// nothing for one to two of these stands for election. Below a few hundred
-	// milliseconds a slow sync looks like a dead leader.
+	// Election is Raft's heartbeat and election timeout. A follower starts an election after one to two such
+	// periods without a message from the leader. Below a few hundred milliseconds, a slow fsync looks like a dead
+	// leader.
 	Election time.Duration
-	// Lease is how long a leader goes on without hearing from a majority; at
-	// most Election.
+	// Lease is how long a leader remains the leader without contact to a quorum. It must not exceed Election.
 	Lease time.Duration
-	// Commit is how often an idle leader repeats its commit index. Followers normally learn of
-	// a commit much sooner, from the next entry or from a commit notice (see package group).
+	// Commit is how often an idle leader repeats its commit index. Followers normally learn of a commit much
+	// sooner, from the next entry or from a commit notice (see package raftgroup).
 	Commit time.Duration
-	// Write bounds one write to the journal; then the node stops.
+	// Write is the timeout for one write to the write-ahead log. The node stops if a write takes longer.
 	Write time.Duration
-	// Close bounds a graceful stop.
+	// Close is the timeout for a graceful shutdown.
 	Close time.Duration
 }
 
-// Storage holds the sizes of logs and snapshots.
+// Storage holds the settings for the write-ahead log and snapshots.
 type Storage struct {
-	// SnapshotEvery is the shortest pause between two checks whether to take a snapshot. Raft, which
-	// makes them, waits up to twice as long.
+	// SnapshotEvery is the minimum interval between two checks whether a snapshot is due. Raft randomizes the
+	// interval, up to twice this value.
 	SnapshotEvery time.Duration
-	SnapshotAfter uint64 // new entries after which a check takes a snapshot
-	// Trailing is how many entries stay in the log behind a snapshot. A follower
-	// that is behind by less catches up without one.
+	// SnapshotAfter is the number of new log entries after which a snapshot is due.
+	SnapshotAfter uint64
+	// Trailing is the number of entries that stay in the log after a snapshot. A follower that lags by fewer
+	// entries catches up without a snapshot.
 	Trailing    uint64
-	SegmentSize int // bytes of a segment of the node's journal, allocated at once
-	CacheSize   int // newest entries of each replica that are kept in memory
+	SegmentSize int // The size of a preallocated WAL segment, in bytes.
+	CacheSize   int // The number of recent entries that each replica keeps in memory.
 }
 
-// DefaultConfig has every default. NodeID, DataDir, Listen and, for a first
-// start, Initial are to be set.
+// DefaultConfig returns the default configuration. The caller must set NodeID, DataDir and Listen, and InitialPeers
+// for the first start.
 func DefaultConfig() Config {
 	return Config{
 		Config: clusterconfig.Config{
@@ -129,7 +130,7 @@ func (c Config) Validate() error {
 }
 
 func (t Timing) validate() error {
-	const minDuration = 5 * time.Millisecond // Raft's own
+	const minDuration = 5 * time.Millisecond // Raft rejects shorter timeouts.
 	switch {
 	case t.Election < minDuration || t.Lease < minDuration || t.Commit < minDuration || t.Write <= 0 || t.Close <= 0:
 		return fmt.Errorf("timing %+v: each duration must be at least %v", t, minDuration)
@@ -147,8 +148,8 @@ func (s Storage) validate() error {
 	return nil
 }
 
-// raftConfig sets everything that matters explicitly: some defaults of Raft are
-// traps (shutting down when removed, logging at debug level).
+// raftConfig returns the configuration for hashicorp/raft. It sets every relevant field explicitly, because some
+// defaults are harmful, such as shutting down on removal and logging at debug level.
 func (c Config) raftConfig() raft.Config {
 	return raft.Config{
 		ProtocolVersion:    raft.ProtocolVersionMax,
@@ -158,7 +159,7 @@ func (c Config) raftConfig() raft.Config {
 		CommitTimeout:      c.Timing.Commit,
 		MaxAppendEntries:   maxAppendEntries,
 		BatchApplyCh:       true,
-		ShutdownOnRemove:   false, // a removed replica must stay to be asked why
+		ShutdownOnRemove:   false, // A removed replica must keep responding to requests.
 		TrailingLogs:       c.Storage.Trailing,
 		SnapshotInterval:   c.Storage.SnapshotEvery,
 		SnapshotThreshold:  c.Storage.SnapshotAfter,
@@ -168,11 +169,10 @@ func (c Config) raftConfig() raft.Config {
 	}
 }
 
-// rpcTimeout bounds one Raft RPC; it must outlast a follower's slowest write
-// (Timing.Write), or a slow disk would look like a broken connection. It is longer
-// for snapshots, by their size.
+// rpcTimeout is the timeout for one Raft RPC. It must cover a follower's slowest write (Timing.Write), or a slow
+// disk would look like a broken connection. Snapshots get more time, depending on their size.
 const rpcTimeout = 10 * time.Second
 
-// maxAppendEntries bounds the entries of one RPC. Entries are whole batches of
-// up to a MiB: more of them gain nothing, and must fit rpcTimeout on a slow link.
+// maxAppendEntries limits the number of entries in one RPC. An entry is already a batch of up to 1 MiB, so a higher
+// limit gains nothing, and the RPC must finish within rpcTimeout on a slow link.
 const maxAppendEntries = 16

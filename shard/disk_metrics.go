@@ -7,8 +7,8 @@ import (
 	"github.com/shirou/gopsutil/v4/disk"
 )
 
-// registerDiskMetrics registers how much room there is where the data directory is: a node
-// whose disk is full ends itself. r may be nil.
+// registerDiskMetrics registers gauges for the size and free space of the file system that contains dir. They
+// matter because a node exits when its disk is full. r may be nil.
 func registerDiskMetrics(r prometheus.Registerer, dir string) {
 	if r == nil {
 		return
@@ -17,7 +17,7 @@ func registerDiskMetrics(r prometheus.Registerer, dir string) {
 		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {
 			space, err := disk.Usage(dir)
 			if err != nil {
-				return math.NaN() // nobody knows
+				return math.NaN() // The value is unknown.
 			}
 			return float64(bytes(space))
 		}))

@@ -1,23 +1,21 @@
-// Package shard is a node and its replicas of the cluster's shards.
+// Package shard implements a node and its replicas of the cluster's shards.
 //
-// Open makes a Node (node.go), Close ends it (closing.go). Its parts, in the order in which they
-// are opened:
+// Open starts a Node (node.go), and Close stops it (shutdown.go). Open sets up these parts in order:
+//   - the data directory and the cluster configuration (package clusterconfig)
+//   - the peer port (package peerport), which carries HTTP requests (package peerhttp) and streams (package
+//     peernet)
+//   - the clients for the other nodes (peers.go, peer_monitor.go)
+//   - the write-ahead log that all replicas share (package wal)
+//   - the replicas (replica_set.go)
 //
-//   - formation: the data directory, and the cluster that the node belongs to;
-//   - the peer port, which HTTP requests (package peerhttp) and the streams of package peernet share (package peerport);
-//   - the other nodes (peers.go, peerwatch.go);
-//   - journal: the log that all replicas write;
-//   - the replicas (replicas.go).
-//
-// From then on the node follows the cluster while nodes come and go (members.go), and takes part in backups
+// The running node adapts to changes of the cluster configuration (cluster_manager.go) and takes part in backups
 // (package backup).
 //
-// A replica (replica.go) is its part in the Raft group, a state machine, and what follows from
-// leading (leadership.go, logtime.go). The part in the group is in package group, and what a leader does for
-// units in package stock.
+// A replica (replica.go) combines a member of a Raft group (package raftgroup), a state machine (package raftfsm)
+// and the duties of a leader (leadership.go, logtime.go). The leader's handling of stock is in package leader.
 //
-// serve.go answers routers and other nodes, in the words of package shardrpc.
+// rpc_server.go serves the requests of routers and other nodes, which package shardrpc defines.
 //
-// Nothing here decides a sale: that is package allocator, which package raftfsm replicates.
-// DESIGN.md has the decisions that span several files.
+// This package contains no inventory rules. They are in package ledger, which package raftfsm replicates. DESIGN.md
+// explains the decisions that span several files.
 package shard

@@ -18,9 +18,11 @@ const (
 	catchUpPoll = 2 * time.Millisecond
 )
 
-// Events implements shardrpc.Node. Any replica may answer: what it has applied is committed. One that
-// hears no leader may be cut off, and then others know more.
-func (srv rpcServer) Events(ctx context.Context, req shardrpc.EventsRequest, emit func(entries []byte) error) (resp shardrpc.EventsAnswer, err error) {
+// Events implements shardrpc.Node. Any replica may respond, because it applies only committed entries. A replica
+// that knows no leader rejects the request, because it may be partitioned and miss newer events.
+func (srv rpcServer) Events(
+	ctx context.Context, req shardrpc.EventsRequest, emit func(entries []byte) error,
+) (resp shardrpc.EventsAnswer, err error) {
 	r := srv.node.replicas.get(req.Shard)
 	if r == nil {
 		resp.Reason = shardrpc.ReasonNoReplica
@@ -66,7 +68,8 @@ func (r *replica) awaitPosition(ctx context.Context, position events.Position) b
 	return true
 }
 
-// emitCurrentState tells of everything that there is, and returns the position behind it.
+// emitCurrentState emits events that describe the whole current state of the shard, for a reader without a
+// position. It returns the position at which the reader continues.
 func (r *replica) emitCurrentState(ctx context.Context, emit func(entries []byte) error) (events.Position, error) {
 	header, view := r.fsm.Freeze()
 	position := events.Position{Index: header.Index}

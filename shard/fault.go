@@ -20,33 +20,35 @@ import (
 	"stockade/shard/transport/peernet"
 )
 
-// A node ends before it would answer from data that is damaged or differs from the others'. Who watches it
-// mostly comes too late to see why, so the reason is kept in its data directory, and told to the other nodes.
+// A node exits rather than serve data that is corrupt or differs from the other replicas. Operators usually look
+// only after the process is gone, so the node saves the reason in its data directory and reports it to the other
+// nodes.
 
-// stateMachineError is why the state machine of a shard can't go on.
+// stateMachineError is a fatal error in the state machine of a shard.
 type stateMachineError struct {
 	shard allocator.ShardID
 	error
 }
 
-// Unwrap gives the reason.
+// Unwrap returns the underlying error.
 func (e *stateMachineError) Unwrap() error { return e.error }
 
-// NeedsHelp reports whether a node that ended for this reason would end again after a restart: its data is damaged
-// or differs from that of the others, or it is the copy of a node that runs.
+// RequiresOperator reports whether a node that exited with err would fail again after a restart. This is the case
+// if its data is corrupt or has diverged from the other nodes, or if it is a copy of a running node.
 func NeedsHelp(err error) bool {
 	var damage *wal.DamageError
 	return errors.As(err, &damage) || errors.Is(err, peernet.ErrTwin)
 }
 
-// saveFault writes down why the node ends, if that is damage or a broken promise.
+// saveFault records err in the data directory if it is data corruption or a failure of a state machine. It ignores
+// other errors.
 func (n *Node) saveFault(err error) {
 	cfg := &n.cfg
 	f := shardrpc.Fault{Reason: err.Error(), At: cfg.Clock.Wall().UTC()}
 	var broken *stateMachineError
 	var damage *wal.DamageError
 	switch {
-	case errors.Is(err, format.ErrUnknown), wal.Unread(err): // an older program was started, or by another user
+	case errors.Is(err, format.ErrUnknown), wal.Unread(err): // The wrong version or user started the node.
 		return
 	case errors.As(err, &broken):
 		f.Shard = &broken.shard
@@ -63,14 +65,15 @@ func (n *Node) saveFault(err error) {
 	}
 	n.shutdown.fault.Store(&f)
 	if previous := clusterconfig.Fault(cfg.DataDir); previous != nil && !previous.Data && f.Data {
-		return // nobody has seen to that yet, and it is worse
+		return // Keep the unresolved state machine failure, which is more serious.
 	}
 	if err := clusterconfig.KeepFault(cfg.DataDir, &f); err != nil {
 		cfg.Logger.Error("cannot save the exit reason to the data directory", "error", err)
 	}
 }
 
-// clearDataFault forgets damage when the node has opened all that it has.
+// clearDataFault deletes a saved corruption fault. It is called after the node has opened all its data
+// successfully.
 func (n *Node) clearDataFault() error {
 	if f := clusterconfig.Fault(n.cfg.DataDir); f != nil && f.Data {
 		n.log.Info("previous data fault is resolved", "was", f.Reason)
@@ -79,7 +82,8 @@ func (n *Node) clearDataFault() error {
 	return nil
 }
 
-// faultReport is what a node tells the others when it ends over a fault: nobody can ask it then.
+// faultReport is the message that a node sends to the other nodes before it exits because of a fault. They report
+// the fault in their status while the node is down.
 type faultReport struct {
 	Cluster string          `json:"Cluster"`
 	Node    shardrpc.NodeID `json:"Node"`
@@ -88,7 +92,8 @@ type faultReport struct {
 
 const faultReportPath = "/ended"
 
-// sendFaultReport tells the others of a fault, if there is one. The node's own connections may be closed.
+// sendFaultReport sends the node's fault, if any, to all other nodes. It dials new connections, because the peer
+// port may be closed already.
 func (n *Node) sendFaultReport() {
 	f, peers := n.shutdown.fault.Load(), n.publishedPeers.Load()
 	if f == nil || peers == nil {
@@ -99,14 +104,18 @@ func (n *Node) sendFaultReport() {
 	var sends sync.WaitGroup
 	for _, p := range peers.list() {
 		sends.Go(func() {
-			c := peerhttp.NewClient(func(ctx context.Context) (net.Conn, error) { return n.cfg.Network.Dial(ctx, string(p.ID), p.Addr) })
+			c := peerhttp.NewClient(func(ctx context.Context) (net.Conn, error) {
+				return n.cfg.Network.Dial(ctx, string(p.ID), p.Addr)
+			})
 			defer c.CloseIdleConnections()
-			_, _ = peerhttp.Call[struct{}](ctx, c, faultReportPath, faultReport{n.Cluster().ID, n.cfg.NodeID, *f}) // it may be down, or older
+			report := faultReport{n.Cluster().ID, n.cfg.NodeID, *f}
+			_, _ = peerhttp.Call[struct{}](ctx, c, faultReportPath, report) // The peer may be down or run an older version.
 		})
 	}
 	sends.Wait()
 }
 
+// handleFaultReport stores the fault that another member of the cluster reports.
 func (n *Node) handleFaultReport(ctx context.Context, report faultReport) (struct{}, error) {
 	if err := clusterconfig.CallerOf(ctx).CheckNode(string(report.Node)); err != nil {
 		return struct{}{}, err
@@ -119,9 +128,11 @@ func (n *Node) handleFaultReport(ctx context.Context, report faultReport) (struc
 	return struct{}{}, nil
 }
 
-// peerFaults are the faults of other nodes, by their ids, until they serve again.
+// peerFaults maps the IDs of other nodes to the faults that they reported. An entry is removed when its node
+// recovers.
 type peerFaults struct{ sync.Map }
 
+// all returns the stored faults, or nil if there are none.
 func (p *peerFaults) all() (all map[shardrpc.NodeID]*shardrpc.Fault) {
 	for node, f := range p.Range {
 		if all == nil {
@@ -132,7 +143,7 @@ func (p *peerFaults) all() (all map[shardrpc.NodeID]*shardrpc.Fault) {
 	return all
 }
 
-// clearRecovered forgets the faults of nodes that have replicas again.
+// clearRecovered removes the faults of nodes that run replicas again and report no corruption.
 func (p *peerFaults) clearRecovered(others []shardrpc.Status) {
 	for i := range others {
 		if s := &others[i]; len(s.Shards) > 0 && (s.Fault == nil || !s.Fault.Data) {
@@ -141,8 +152,8 @@ func (p *peerFaults) clearRecovered(others []shardrpc.Status) {
 	}
 }
 
-// faultCollector reports the fault that is kept, for each shard that it concerns. It is a counter, because
-// what it tells has happened; deleting the file starts it anew.
+// faultCollector exports the saved state machine fault for each affected shard. The metric is a counter because it
+// describes a past event. Deleting the fault file resets it.
 type faultCollector struct {
 	dataDir string
 	shards  int

@@ -12,26 +12,27 @@ import (
 )
 
 const (
-	// readyRetryInterval is the pause between two attempts to become ready.
+	// readyRetryInterval is the time between a new leader's attempts to become ready.
 	readyRetryInterval = 20 * time.Millisecond
-	// notReadyWarnAfter is after how long a leader that is not ready says why.
+	// notReadyWarnAfter is how long a new leader may be not ready before it logs the reason.
 	notReadyWarnAfter = time.Second
 )
 
-// leadership is what a replica knows of the terms in which it leads. Raft's notices are read at
-// once, so that Raft never waits for them, and only the newest term is led. Every notice ends the
-// term before it, so that "lost and won again" never counts as uninterrupted.
+// leadership tracks the terms in which a replica is the leader. It reads Raft's leadership notifications
+// immediately, so that Raft never blocks on them, and passes only the latest term on to forEachTerm. Every
+// notification cancels the previous term, so losing and regaining leadership is never mistaken for one
+// uninterrupted term.
 type leadership struct {
-	readyTerm atomic.Uint64 // the term in which the replica leads and is ready; 0: none
+	readyTerm atomic.Uint64 // The term in which the replica is the ready leader, or 0.
 
 	mu          sync.Mutex
-	endTerm     context.CancelFunc   // of the current term; nil: not elected
-	pendingTerm chan context.Context // the newest term, until it is led; capacity 1
+	endTerm     context.CancelFunc   // Cancels the current term. It is nil unless the replica leads.
+	pendingTerm chan context.Context // Holds the latest term until forEachTerm takes it.
 }
 
 func newLeadership() *leadership { return &leadership{pendingTerm: make(chan context.Context, 1)} }
 
-// watchNotifications takes Raft's notices until ctx ends.
+// watchNotifications processes Raft's leadership notifications until ctx ends.
 func (l *leadership) watchNotifications(ctx context.Context, notifications <-chan bool) {
 	for {
 		select {
@@ -44,14 +45,15 @@ func (l *leadership) watchNotifications(ctx context.Context, notifications <-cha
 	}
 }
 
-// setLeading notes that an election was won, or the leadership lost.
+// setLeading records that the replica has won an election or lost leadership.
 func (l *leadership) setLeading(won bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.setLeadingLocked(won)
 }
 
-// restartTerm runs lead again in the same term, because a restore has replaced the state.
+// restartTerm makes a ready leader run its leader duties again from the start, in the same Raft term. A restore
+// needs this because it replaces the state.
 func (l *leadership) restartTerm() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -60,7 +62,7 @@ func (l *leadership) restartTerm() {
 	}
 }
 
-// setLeadingLocked is change; l.mu is held.
+// setLeadingLocked cancels the current term, and starts another if won is true. The caller must hold l.mu.
 func (l *leadership) setLeadingLocked(won bool) {
 	l.readyTerm.Store(0)
 	if l.endTerm != nil {
@@ -68,7 +70,7 @@ func (l *leadership) setLeadingLocked(won bool) {
 		l.endTerm = nil
 	}
 	select {
-	case <-l.pendingTerm: // over before it was led
+	case <-l.pendingTerm: // Drop a term that ended before forEachTerm took it.
 	default:
 	}
 	if won {
@@ -78,8 +80,8 @@ func (l *leadership) setLeadingLocked(won bool) {
 	}
 }
 
-// setReady says that the replica is ready to lead in a term, whose context this is; false: the
-// term has ended.
+// setReady marks the replica as the ready leader of term. The argument ctx is the context of that term. setReady
+// returns false if the term has already ended.
 func (l *leadership) setReady(ctx context.Context, term uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -90,8 +92,8 @@ func (l *leadership) setReady(ctx context.Context, term uint64) bool {
 	return true
 }
 
-// forEachTerm calls lead for one term after the other until ctx ends. The context that lead gets ends
-// with the term.
+// forEachTerm calls lead for each term that the replica wins, one at a time, until ctx ends. The context that lead
+// receives is canceled when the term ends.
 func (l *leadership) forEachTerm(ctx context.Context, lead func(term context.Context)) {
 	for {
 		select {
@@ -103,9 +105,9 @@ func (l *leadership) forEachTerm(ctx context.Context, lead func(term context.Con
 	}
 }
 
-// leadTerm makes use of a term until it ends: it applies what came before, sets the clock, lets
-// proposals in, and looks after the stock. The group is watched from the beginning, because a
-// leader that hangs in a transfer never becomes ready.
+// leadTerm performs the leader's duties until the term ends. It applies the entries of earlier terms, initializes
+// log time, starts to accept proposals, and then runs the placer and the stock management. The watchdog runs from
+// the start, because a leader that is stuck in a leadership transfer never becomes ready.
 func (r *replica) leadTerm(ctx context.Context) {
 	term := r.group.Raft.CurrentTerm()
 	began := time.Now()
@@ -117,7 +119,7 @@ func (r *replica) leadTerm(ctx context.Context) {
 	var background sync.WaitGroup
 	defer background.Wait()
 	background.Go(func() {
-		defer end() // also when it ends the node
+		defer end() // The watchdog also returns when it stops the node.
 		r.group.Watch(ctx)
 	})
 	if !r.prepareToLead(ctx, term) {
@@ -126,10 +128,11 @@ func (r *replica) leadTerm(ctx context.Context) {
 	r.log.Info("leader", "term", term, "ready_after", time.Since(began))
 	r.env.onLeaderReady(r.shard, term)
 	background.Go(func() { newPlacer(r, term).run(ctx) })
-	r.stock.Run(ctx) // until the term ends
+	r.stock.Run(ctx) // This blocks until the term ends.
 }
 
-// prepareToLead makes the replica ready to lead in term. False: the term has ended.
+// prepareToLead retries tryPrepareToLead until the replica is ready to serve as the leader. It returns false if the
+// term ends first.
 func (r *replica) prepareToLead(ctx context.Context, term uint64) bool {
 	nextWarning := time.Now().Add(notReadyWarnAfter)
 	for {
@@ -141,7 +144,7 @@ func (r *replica) prepareToLead(ctx context.Context, term uint64) bool {
 			r.log.Warn("elected leader but not ready; the shard is unavailable", "term", term, "why", err)
 			nextWarning = now.Add(10 * notReadyWarnAfter)
 			if errors.Is(err, errLogTimeUnknown) {
-				_ = r.group.HandOver(ctx, "") // another replica may reach the nodes that this one can't ask
+				_ = r.group.HandOver(ctx, "") // Another replica may be able to reach more nodes.
 			}
 		}
 		timer := time.NewTimer(readyRetryInterval)
@@ -154,10 +157,10 @@ func (r *replica) prepareToLead(ctx context.Context, term uint64) bool {
 	}
 }
 
-// errRestoring: the shard is closed until a restore is complete.
+// errRestoring means that the shard is closed until a restore completes.
 var errRestoring = errors.New("a restore is in progress or was interrupted (if it was interrupted, run it again)")
 
-// notReadyReason is why a leader does not serve yet.
+// notReadyReason returns the reason to give to clients while the leader is not ready.
 func (r *replica) notReadyReason() shardrpc.Reason {
 	if r.fsm.Restoring() {
 		return shardrpc.ReasonRestoring
@@ -165,6 +168,8 @@ func (r *replica) notReadyReason() shardrpc.Reason {
 	return shardrpc.ReasonNotReady
 }
 
+// tryPrepareToLead waits until all committed entries are applied, initializes log time and starts the proposer. It
+// fails if term is no longer current or a restore has closed the shard.
 func (r *replica) tryPrepareToLead(ctx context.Context, term uint64) error {
 	if err := r.group.Barrier(ctx); err != nil {
 		return err

@@ -13,26 +13,25 @@ import (
 )
 
 const (
-	// statusTimeout bounds one question for the clocks of other nodes.
+	// statusTimeout limits one round of status requests to other nodes.
 	statusTimeout = time.Second
-	// logTimePollInterval is how often a replica that does not know log time asks.
+	// logTimePollInterval is how often a replica that does not know log time asks the leader for it.
 	logTimePollInterval = time.Second
 )
 
-// logTimeSync is how a replica gets to know log time after a restart. The entries of the log give
-// a lower bound only: on an idle shard the last one may be hours old. Nodes that did not
-// restart know better, and tell.
+// logTimeSync obtains a shard's log time after a restart. The log entries give only a lower bound, because the last
+// entry of an idle shard may be hours old. The replica therefore asks nodes that have not restarted.
 type logTimeSync struct {
 	shard  allocator.ShardID
 	self   shardrpc.NodeID
 	leader func() (node shardrpc.NodeID, since time.Time)
 	clock  *raftfsm.LogClock
 	wall   raftfsm.Clock
-	// fetchStatuses asks other nodes about themselves, and gives what was answered before ctx ended.
+	// fetchStatuses requests the status of other nodes. It returns the responses that arrive before ctx ends.
 	fetchStatuses func(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status
 }
 
-// now is what this replica tells others: 0 while it does not know itself.
+// now returns the log time to report to other nodes, or 0 if the replica does not know it yet.
 func (t *logTimeSync) now() allocator.Millis {
 	if now, warm := t.clock.Reading(); warm {
 		return now
@@ -40,7 +39,7 @@ func (t *logTimeSync) now() allocator.Millis {
 	return 0
 }
 
-// learnFromLeader asks the leader until log time is known or ctx ends.
+// learnFromLeader polls the leader until log time is known or ctx ends.
 func (t *logTimeSync) learnFromLeader(ctx context.Context) {
 	ticker := time.NewTicker(logTimePollInterval)
 	defer ticker.Stop()
@@ -56,8 +55,8 @@ func (t *logTimeSync) learnFromLeader(ctx context.Context) {
 	}
 }
 
-// initForLeader sees to it that a new leader knows log time: from itself, from any
-// other replica that knows, else from the wall clocks of a majority of the voters.
+// initForLeader ensures that a new leader knows log time. If the replica does not know it yet, it takes the time
+// from any other replica that does. Failing that, it uses the wall clocks of a quorum of the voters.
 func (t *logTimeSync) initForLeader(ctx context.Context, voters []shardrpc.NodeID) error {
 	if t.now() != 0 {
 		return nil
@@ -81,15 +80,15 @@ func (t *logTimeSync) initForLeader(ctx context.Context, voters []shardrpc.NodeI
 	return nil
 }
 
-// queryNodes asks other nodes about themselves.
+// queryNodes returns the statuses of the nodes that respond within statusTimeout.
 func (t *logTimeSync) queryNodes(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	return t.fetchStatuses(ctx, nodes)
 }
 
-// observeStatuses takes log time from those who know it, and reports whether anybody did.
-// Each reading is a lower bound, so the highest counts.
+// observeStatuses advances the clock to the log times in the statuses, and reports whether any status had one. Each
+// reading is a lower bound, so the highest wins.
 func (t *logTimeSync) observeStatuses(statuses []shardrpc.Status) (known bool) {
 	for _, s := range statuses {
 		for _, sh := range s.Shards {
@@ -102,20 +101,23 @@ func (t *logTimeSync) observeStatuses(statuses []shardrpc.Status) (known bool) {
 	return known
 }
 
-// errLogTimeUnknown: too few nodes could be asked for their time.
+// errLogTimeUnknown means that too few nodes reported their wall clock.
 var errLogTimeUnknown = errors.New("log time is unknown")
 
-// quorumWallTime is the latest time that the wall clocks of a majority of the voters have reached: the median if all
-// told theirs, the lower of two out of three. So a minority that is ahead ends no hold early, and one that is behind
-// makes none late if all told. Clocks that were never set say nothing: without them the lowest of a smaller number
-// counts; zero: there is none.
+// quorumWallTime returns the latest time that the wall clocks of a quorum of the voters have reached. That is the
+// median if all voters reported, and the earlier time if two of three did. A minority of fast clocks therefore
+// cannot expire reservations early. If all voters reported, a minority of slow clocks cannot delay expiry either.
 //
-// A clock behind the log's last entry does count. Log time may be some seconds ahead of clocks that are right, and
-// without those a single one that is far ahead would decide.
+// Clocks that were never set are ignored. If fewer than a quorum remain, the earliest remaining time is used. If no
+// clock was ever set, quorumWallTime returns the zero time.
+//
+// A clock that is behind the last log entry still counts. Log time can be a few seconds ahead of correct clocks,
+// and ignoring those would let a single fast clock decide.
 func quorumWallTime(walls []time.Time, voters int) (agreed time.Time, err error) {
 	quorum := voters/2 + 1
 	if len(walls) < quorum {
-		return agreed, fmt.Errorf("%w: %d of %d nodes reported their time, but %d are required", errLogTimeUnknown, len(walls), voters, quorum)
+		return agreed, fmt.Errorf("%w: %d of %d nodes reported their time, but %d are required",
+			errLogTimeUnknown, len(walls), voters, quorum)
 	}
 	var plausible []time.Time
 	for _, w := range walls {

@@ -6,11 +6,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// memoryPressure is what a node knows of the memory of all nodes. Each replica of a shard keeps all its reservations, so
-// the leader takes no new ones while a node that has a replica is full. Whatever ends reservations goes on.
+// memoryPressure tracks which nodes have reached their memory limit. Every replica of a shard stores all of the
+// shard's reservations, so the leader rejects new reservations while any node with a replica is full. Commands that
+// end reservations are still accepted.
 type memoryPressure struct {
-	localUsage func() float64           // see Config.Memory
-	fullPeers  atomic.Pointer[[]string] // the other nodes that are full; nil: none
+	localUsage func() float64           // See Config.MemoryUsage.
+	fullPeers  atomic.Pointer[[]string] // The IDs of the other full nodes, or nil if there are none.
 }
 
 func newMemoryPressure(cfg *Config) *memoryPressure {
@@ -27,7 +28,7 @@ func newMemoryPressure(cfg *Config) *memoryPressure {
 	return m
 }
 
-// setFullPeers notes which other nodes are full.
+// setFullPeers records which other nodes have reached their memory limit.
 func (m *memoryPressure) setFullPeers(full []string) {
 	if len(full) == 0 {
 		m.fullPeers.Store(nil)

@@ -9,29 +9,33 @@ import (
 	"stockade/allocator"
 )
 
-// metrics are a node's series; those of a shard have the label shard.
+// metrics holds the Prometheus metrics of the node as a whole.
 type metrics struct {
 	walWrite    prometheus.Histogram
 	walFsync    prometheus.Histogram
-	roundTrip   *prometheus.GaugeVec // by peer
-	clockOffset *prometheus.GaugeVec // by peer
+	roundTrip   *prometheus.GaugeVec // Labeled by peer.
+	clockOffset *prometheus.GaugeVec // Labeled by peer.
 	levelsSent  prometheus.Counter
 }
 
-// newMetrics makes the series and registers them with r, which may be nil.
+// newMetrics creates the metrics and registers them with r, which may be nil.
 func newMetrics(r prometheus.Registerer) *metrics {
 	m := &metrics{
 		walWrite: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name:                        "stockade_log_write_seconds",
-			Help:                        "Duration of one write to the node's write-ahead log, including fsync. All shards on the node share this log.",
-			Buckets:                     []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .25, 1},
-			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
+			Name:                            "stockade_log_write_seconds",
+			Help:                            "Duration of one write to the node's write-ahead log, including fsync. All shards on the node share this log.",
+			Buckets:                         []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .25, 1},
+			NativeHistogramBucketFactor:     1.1,
+			NativeHistogramMaxBucketNumber:  100,
+			NativeHistogramMinResetDuration: time.Hour,
 		}),
 		walFsync: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name:                        "stockade_log_sync_seconds",
-			Help:                        "Duration of one fsync of the write-ahead log.",
-			Buckets:                     []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .25, 1},
-			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
+			Name:                            "stockade_log_sync_seconds",
+			Help:                            "Duration of one fsync of the write-ahead log.",
+			Buckets:                         []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .25, 1},
+			NativeHistogramBucketFactor:     1.1,
+			NativeHistogramMaxBucketNumber:  100,
+			NativeHistogramMinResetDuration: time.Hour,
 		}),
 		roundTrip: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "stockade_peer_round_trip_seconds",

@@ -32,13 +32,12 @@ import (
 	"stockade/shard/transport/raftnet"
 )
 
-// Node is one process's part of a cluster: its data directory, its peer port
-// and a replica of each shard that is placed here.
+// Node is one member of a cluster. It owns a data directory, a peer port and a replica of each shard that is
+// assigned to it. All methods are safe for concurrent use.
 //
-// Open makes it, Close ends it. When it can't go on safely (a write failed, a
-// replica differs from the others) it cuts itself off from the other nodes, so
-// that they take over at once, and Fatal gives the reason; the process must then exit. All
-// methods are safe for concurrent use.
+// Open starts a Node, and Close stops it. If the node cannot continue safely, for example because a write failed or
+// a replica diverged, it disconnects from the other nodes so that they take over immediately. Fatal then delivers
+// the error, and the process must exit.
 type Node struct {
 	cfg           Config
 	log           *slog.Logger
@@ -46,32 +45,33 @@ type Node struct {
 
 	port       *peerport.Port
 	server     *http.Server
-	streams    *peernet.Endpoint // to the other nodes
-	raftNet    *raftnet.Net      // on them
+	streams    *peernet.Endpoint // The connections to the other nodes.
+	raftNet    *raftnet.Net      // Raft's transport over streams.
 	peers      *Peers
 	dispatcher *shardrpc.Dispatcher
 	levels     *levels.Table
 
-	wal            *wal.Journal
-	replicas       replicaSet
-	metrics        *metrics
-	memory         *memoryPressure
-	reachability   reachability
-	publishedPeers atomic.Pointer[Peers] // nil until the node follows the others; it answers them before
+	wal          *wal.Journal
+	replicas     replicaSet
+	metrics      *metrics
+	memory       *memoryPressure
+	reachability reachability
+	// publishedPeers is nil until connectPeers has set up peers. Request handlers use it because they may run
+	// before then.
+	publishedPeers atomic.Pointer[Peers]
 	tasks          *taskGroup
 	shutdown       shutdownState
 	peerFaults     peerFaults
 
-	*clusterManager // Cluster, Change, Relocate
-	*backup.Backups // Backup, Restore, OnSecret
+	*clusterManager // Provides Cluster, Change and SetPeerAddress.
+	*backup.Backups // Provides Backup, Restore and OnSecretChange.
 }
 
-// Open starts a node. At its first start it waits, until ctx ends, for the other
-// initial nodes, and forms the cluster with them. It returns when every replica
-// takes part in its group. It does not wait for the shards to elect leaders.
+// Open starts a node. On the first start, it waits for the other initial nodes until ctx ends, and forms the
+// cluster with them. It returns when every replica has joined its Raft group, and does not wait for the shards to
+// elect leaders.
 //
-// Errors say what is wrong, where, and what to do. Nothing that was in the data
-// directory is overwritten when it fails.
+// An error says what is wrong, where, and what to do. A failed Open overwrites no existing data.
 func Open(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("invalid node configuration: %w", err)
@@ -87,7 +87,13 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	cfg.Address = cmp.Or(cfg.Address, cfg.Listen)
 	cfg.Logger = cfg.Logger.With("node", string(cfg.NodeID))
-	n := &Node{cfg: cfg, log: cfg.Logger, metrics: newMetrics(cfg.Metrics), tasks: newTaskGroup(), shutdown: shutdownState{fatalErr: make(chan error, 1)}}
+	n := &Node{
+		cfg:      cfg,
+		log:      cfg.Logger,
+		metrics:  newMetrics(cfg.Metrics),
+		tasks:    newTaskGroup(),
+		shutdown: shutdownState{fatalErr: make(chan error, 1)},
+	}
 	n.memory = newMemoryPressure(&n.cfg)
 	registerDiskMetrics(cfg.Metrics, cfg.DataDir)
 	if err := n.open(ctx); err != nil {
@@ -99,15 +105,15 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// open is Open in order; release undoes as much of it as was done.
+// open starts the parts of the node in order. After an error, closeResources closes the parts that were started.
 func (n *Node) open(ctx context.Context) (err error) {
-	// 1. The data directory, and with it who this node is. Its lock comes before
-	// everything that writes.
-	if n.clusterConfig, err = clusterconfig.Open(n.cfg.Config, n.cfg.Network, n.log); err != nil {
+	// 1. Lock the data directory before anything writes to it, and read the node's identity.
+	n.clusterConfig, err = clusterconfig.Open(n.cfg.Config, n.cfg.Network, n.log)
+	if err != nil {
 		return err
 	}
-	// 2. The peer port. It serves introductions from now on, so that nodes that
-	// start later can form the cluster or learn that there is one.
+	// 2. Open the peer port. It responds to hello requests from now on, so that nodes that start later can form the
+	// cluster or learn that it exists.
 	if err := n.openPort(); err != nil {
 		return err
 	}
@@ -116,14 +122,14 @@ func (n *Node) open(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	// 3. The cluster: the one of before, or the one that forms now.
+	// 3. Load the cluster configuration, or form or join a cluster on the first start.
 	if _, err = n.clusterConfig.Join(ctx); err != nil {
 		n.drainPeerServer()
 		return err
 	}
-	// 4. From here on it is known whom to talk to.
+	// 4. Connect to the other members.
 	n.connectPeers()
-	// 5. The journal, which they share, and the replicas.
+	// 5. Open the shared write-ahead log, and then the replicas.
 	if err := n.openWAL(); err != nil {
 		return err
 	}
@@ -133,15 +139,28 @@ func (n *Node) open(ctx context.Context) (err error) {
 	return n.clearDataFault()
 }
 
-// openPort opens the peer port and begins to serve.
+// openPort opens the peer port and starts to serve HTTP requests on it.
 func (n *Node) openPort() (err error) {
-	n.port, err = peerport.Open(peerport.Config{Network: n.cfg.Network, Listen: n.cfg.Listen, Metrics: n.cfg.Metrics, Log: n.log})
+	n.port, err = peerport.Open(peerport.Config{
+		Network: n.cfg.Network,
+		Listen:  n.cfg.Listen,
+		Metrics: n.cfg.Metrics,
+		Log:     n.log,
+	})
 	if err != nil {
 		return err
 	}
 	n.clusterManager = &clusterManager{
-		clusterConfig: n.clusterConfig, network: n.cfg.Network, newestFormat: n.cfg.Newest, rollbackWindow: rollbackWindow{newestFormat: n.cfg.Newest}, replicas: &n.replicas,
-		localStatus: rpcServer{n}.Status, fatal: n.fatal, log: n.log, wakeCh: make(chan struct{}, 1), changePermit: make(chan struct{}, 1),
+		clusterConfig:  n.clusterConfig,
+		network:        n.cfg.Network,
+		newestFormat:   n.cfg.Newest,
+		rollbackWindow: rollbackWindow{newestFormat: n.cfg.Newest},
+		replicas:       &n.replicas,
+		localStatus:    rpcServer{n}.Status,
+		fatal:          n.fatal,
+		log:            n.log,
+		wakeCh:         make(chan struct{}, 1),
+		changePermit:   make(chan struct{}, 1),
 	}
 	mux := http.NewServeMux()
 	n.clusterConfig.OnChange(n.clusterManager.changeAsLeader)
@@ -152,21 +171,23 @@ func (n *Node) openPort() (err error) {
 	n.server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return clusterconfig.WithCaller(ctx, c.(clusterconfig.Caller))
 	}
-	n.tasks.run(func(context.Context) { _ = n.server.Serve(n.port.Requests()) }) // until the server is closed
+	// Serve returns when the server is closed.
+	n.tasks.run(func(context.Context) { _ = n.server.Serve(n.port.Requests()) })
 	return nil
 }
 
-// exitNoticeTimeout bounds how long a node that gives up answers the others.
+// exitNoticeTimeout limits how long a failing node spends informing the other nodes before it exits.
 const exitNoticeTimeout = time.Second
 
-// drainPeerServer gives the other nodes a moment to hear why the cluster can't form.
+// drainPeerServer lets the requests in flight finish, so that the other nodes learn why the cluster cannot form.
 func (n *Node) drainPeerServer() {
 	ctx, cancel := context.WithTimeout(context.Background(), exitNoticeTimeout)
 	defer cancel()
-	_ = n.server.Shutdown(ctx) // it is closed in any case
+	_ = n.server.Shutdown(ctx) // closeResources closes the server in any case.
 }
 
-// connectPeers lets other nodes' streams in, and connects to them.
+// connectPeers sets up all communication with the other nodes. It accepts their streams, dials them, and starts to
+// monitor them.
 func (n *Node) connectPeers() {
 	cluster, metrics := n.Cluster(), shardrpc.NewMetrics(n.cfg.Metrics)
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{
@@ -181,14 +202,29 @@ func (n *Node) connectPeers() {
 	n.openStreams(metrics)
 	n.clusterManager.peers, n.clusterManager.streams = n.peers, n.streams
 	n.Backups = backup.New(backup.Config{
-		Node: n.cfg.NodeID, DataDir: n.cfg.DataDir, Version: n.cfg.Version, Clock: n.cfg.Clock, Directory: directory, Streams: n.streams,
-		Cluster: n.Cluster, Change: n.clusterManager.changeAsLeader, Adopt: n.clusterManager.adoptConfig, Replica: n.replicas.forBackup, Metrics: n.cfg.Metrics, Log: n.log,
+		Node:      n.cfg.NodeID,
+		DataDir:   n.cfg.DataDir,
+		Version:   n.cfg.Version,
+		Clock:     n.cfg.Clock,
+		Directory: directory,
+		Streams:   n.streams,
+		Cluster:   n.Cluster,
+		Change:    n.clusterManager.changeAsLeader,
+		Adopt:     n.clusterManager.adoptConfig,
+		Replica:   n.replicas.forBackup,
+		Metrics:   n.cfg.Metrics,
+		Log:       n.log,
 	})
 	n.port.Admit(cluster.ID, n.streams)
 	n.peers.Follow(cluster, n.cfg.Initial)
 	n.publishedPeers.Store(n.peers)
 	directory.SetMember(n.cfg.NodeID, rpcServer{n})
-	n.levels = levels.NewTable(levels.Config{Directory: directory, Changed: n.replicas.levelsChanged, Metrics: n.cfg.Metrics, Log: n.log})
+	n.levels = levels.NewTable(levels.Config{
+		Directory: directory,
+		Changed:   n.replicas.levelsChanged,
+		Metrics:   n.cfg.Metrics,
+		Log:       n.log,
+	})
 	n.tasks.run(func(ctx context.Context) {
 		if err := n.clusterConfig.Confirm(ctx); err != nil {
 			n.fatal(err)
@@ -198,26 +234,46 @@ func (n *Node) connectPeers() {
 		n.peerFaults.clearRecovered(others)
 		n.clusterManager.rollbackWindow.update(others, someMissing)
 	}
-	n.tasks.run((&peerMonitor{peers: n.peers, cluster: n.Cluster, fetchConfig: n.clusterManager.fetchConfig, clock: n.cfg.Clock, metrics: n.metrics, memory: n.memory, reachability: &n.reachability, onStatuses: onStatuses, log: n.log}).run)
+	monitor := &peerMonitor{
+		peers:        n.peers,
+		cluster:      n.Cluster,
+		fetchConfig:  n.clusterManager.fetchConfig,
+		clock:        n.cfg.Clock,
+		metrics:      n.metrics,
+		memory:       n.memory,
+		reachability: &n.reachability,
+		onStatuses:   onStatuses,
+		log:          n.log,
+	}
+	n.tasks.run(monitor.run)
 }
 
-// openStreams makes the node's end of the connections with others, and says who serves what comes there.
+// openStreams creates the node's peernet endpoint, and registers the handlers for shard requests and Raft messages.
 func (n *Node) openStreams(metrics *shardrpc.Metrics) {
 	cluster, self := n.Cluster(), n.clusterConfig.Self().Server()
 	n.streams = peernet.New(peernet.Config{
-		Cluster: cluster.ID, Self: self, Format: func() format.Version { return n.Cluster().Format }, Newest: n.cfg.Newest,
-		Dial: n.dial, Check: func(c net.Conn, server string) error {
+		Cluster: cluster.ID,
+		Self:    self,
+		Format:  func() format.Version { return n.Cluster().Format },
+		Newest:  n.cfg.Newest,
+		Dial:    n.dial, Check: func(c net.Conn, server string) error {
 			return c.(clusterconfig.Caller).CheckNode(string(clusterconfig.NodeOf(server)))
 		},
-		Count: metrics.Connect, Twin: n.fatal, Log: n.log,
+		Count: metrics.Connect,
+		Twin:  n.fatal,
+		Log:   n.log,
 	})
 	shardrpc.Serve(n.streams, rpcServer{n}, n.cfg.Traces)
 	n.raftNet = raftnet.New(n.streams, raftnet.Config{
-		Self: raft.ServerID(self), Shards: cluster.Shards, Log: n.log, Timeout: rpcTimeout, HeartbeatDelay: n.cfg.Timing.Election * 3 / 10,
+		Self:           raft.ServerID(self),
+		Shards:         cluster.Shards,
+		Log:            n.log,
+		Timeout:        rpcTimeout,
+		HeartbeatDelay: n.cfg.Timing.Election * 3 / 10,
 	})
 }
 
-// dial connects with the node of a server.
+// dial connects to the node that a Raft server ID belongs to.
 func (n *Node) dial(ctx context.Context, server string) (net.Conn, error) {
 	node := clusterconfig.NodeOf(server)
 	addr, ok := n.peers.addr(node)
@@ -227,13 +283,18 @@ func (n *Node) dial(ctx context.Context, server string) (net.Conn, error) {
 	return n.port.Dial(ctx, string(node), addr)
 }
 
-// openWAL opens the log of all replicas. In a cluster that has formed before, replicas without
-// one have lost it.
+// openWAL opens the write-ahead log that all replicas share. If the node was bootstrapped before and the log is
+// missing, the log was lost and the replicas must be rebuilt.
 func (n *Node) openWAL() (err error) {
 	n.wal, err = wal.Open(wal.Config{
-		Dir: filepath.Join(n.cfg.DataDir, clusterconfig.JournalDir), Shards: n.Cluster().Shards, Rebuild: n.clusterConfig.Bootstrapped(),
-		SegmentSize: n.cfg.Storage.SegmentSize, Recent: n.cfg.Storage.CacheSize, Deadline: n.cfg.Timing.Write,
-		Files: n.cfg.Files, Fatal: n.fatal,
+		Dir:         filepath.Join(n.cfg.DataDir, clusterconfig.JournalDir),
+		Shards:      n.Cluster().Shards,
+		Rebuild:     n.clusterConfig.Bootstrapped(),
+		SegmentSize: n.cfg.Storage.SegmentSize,
+		Recent:      n.cfg.Storage.CacheSize,
+		Deadline:    n.cfg.Timing.Write,
+		Files:       n.cfg.Files,
+		Fatal:       n.fatal,
 		Wrote: func(all, sync time.Duration) {
 			n.metrics.walWrite.Observe(all.Seconds())
 			n.metrics.walFsync.Observe(sync.Seconds())
@@ -242,8 +303,7 @@ func (n *Node) openWAL() (err error) {
 	return err
 }
 
-// openReplicas has the replicas run that are placed on this node. From then on the node follows the
-// cluster.
+// openReplicas starts the replicas that are assigned to this node, and then the cluster manager.
 func (n *Node) openReplicas() error {
 	// A separate call, because an earlier start may have crashed before the directory's name was synced.
 	if err := atomicfile.MakeDir(filepath.Join(n.cfg.DataDir, clusterconfig.ShardsDir)); err != nil {
@@ -255,30 +315,46 @@ func (n *Node) openReplicas() error {
 	n.clusterConfig.OnNews(n.clusterManager.fetchConfigByID)
 	n.clusterManager.running.Go(func() { n.clusterManager.run(n.tasks.ctx) })
 	if n.cfg.Metrics != nil {
-		return errors.Join(n.cfg.Metrics.Register(newFaultCollector(&n.cfg)), n.cfg.Metrics.Register(newStateCollector(n.replicas.all)), n.cfg.Metrics.Register(leader.NewCollector(n.replicas.stocks)))
+		return errors.Join(
+			n.cfg.Metrics.Register(newFaultCollector(&n.cfg)),
+			n.cfg.Metrics.Register(newStateCollector(n.replicas.all)),
+			n.cfg.Metrics.Register(leader.NewCollector(n.replicas.stocks)),
+		)
 	}
 	return nil
 }
 
-// newReplicaEnv is what the replicas share.
+// newReplicaEnv returns the dependencies that all replicas of the node share.
 func (n *Node) newReplicaEnv() *replicaEnv {
 	return &replicaEnv{
 		cfg: n.cfg, cluster: n.Cluster, memory: n.memory, reachability: &n.reachability,
 		onConfigApplied: n.clusterManager.wake,
 		group: raftgroup.Config{
-			Self: raft.ServerID(n.clusterConfig.Self().Server()), Formed: n.clusterConfig.Bootstrapped(), Journal: n.wal, Net: n.raftNet,
-			Raft: n.cfg.raftConfig(), Before: n.fetchStartupStatuses(), Wall: n.cfg.Clock.Wall, Metrics: raftgroup.NewMetrics(n.cfg.Metrics), Fatal: n.fatal,
+			Self:    raft.ServerID(n.clusterConfig.Self().Server()),
+			Formed:  n.clusterConfig.Bootstrapped(),
+			Journal: n.wal,
+			Net:     n.raftNet,
+			Raft:    n.cfg.raftConfig(),
+			Before:  n.fetchStartupStatuses(),
+			Wall:    n.cfg.Clock.Wall,
+			Metrics: raftgroup.NewMetrics(n.cfg.Metrics),
+			Fatal:   n.fatal,
 		},
 		stock: leader.Config{
-			Selling: n.dispatcher.Directory().Selling, Anchors: func() int { return n.Cluster().Used() }, Former: n.replicas.readPreSplitState, Cluster: n.dispatcher, Levels: n.levels, Metrics: leader.NewMetrics(n.cfg.Metrics),
-			Reader: leader.NewReader(n.tasks.ctx, n.dispatcher, n.dispatcher.Directory().Selling),
+			Selling: n.dispatcher.Directory().Selling,
+			Anchors: func() int { return n.Cluster().Used() },
+			Former:  n.replicas.readPreSplitState,
+			Cluster: n.dispatcher,
+			Levels:  n.levels,
+			Metrics: leader.NewMetrics(n.cfg.Metrics),
+			Reader:  leader.NewReader(n.tasks.ctx, n.dispatcher, n.dispatcher.Directory().Selling),
 		},
 		fetchStatuses: n.peers.fetchStatuses, onLeaderReady: n.replicas.notifyLeaderReady,
 	}
 }
 
-// fetchStartupStatuses asks all other nodes about themselves, once for all replicas and for no longer than an election
-// takes. What it returns waits for the answers.
+// fetchStartupStatuses requests the status of all other nodes in the background, once for all replicas. The
+// requests are limited to one election timeout. The returned function waits for the responses.
 func (n *Node) fetchStartupStatuses() func(context.Context) []shardrpc.Status {
 	var all []shardrpc.Status
 	fetched := make(chan struct{})
@@ -302,26 +378,25 @@ func (n *Node) fetchStartupStatuses() func(context.Context) []shardrpc.Status {
 	}
 }
 
-// ID is the node's name.
+// ID returns the node's ID.
 func (n *Node) ID() shardrpc.NodeID { return n.cfg.NodeID }
 
-// Local asks this node what others ask it over the network.
+// LocalRPC returns the node's RPC interface, for calls from the same process.
 func (n *Node) Local() shardrpc.Node { return rpcServer{n} }
 
-// Dispatcher sends commands to the leader of their shard, here or elsewhere.
+// Dispatcher returns the dispatcher that sends commands to the leader of their shard, on this node or another.
 func (n *Node) Dispatcher() *shardrpc.Dispatcher { return n.dispatcher }
 
-// LevelTable knows what all shards have of the SKUs that are wanted.
+// LevelTable returns the node's cache of each shard's stock levels.
 func (n *Node) LevelTable() *levels.Table { return n.levels }
 
-// Busy lists the SKUs that were asked for lately and are anchored at a shard that this node leads, the
-// busiest first.
+// BusySKUs returns the recently requested SKUs whose anchor shard this node leads, by descending request rate.
 func (n *Node) Busy() (all []allocator.SKU) {
 	type rated struct {
 		sku  allocator.SKU
 		rate float64
 	}
-	var busy []rated // of a catalogue that may be all
+	var busy []rated // This can include the whole catalog.
 	for _, s := range n.replicas.stocks() {
 		for _, sku := range s.Busy() {
 			busy = append(busy, rated{sku, s.Rate(sku)})
@@ -334,6 +409,6 @@ func (n *Node) Busy() (all []allocator.SKU) {
 	return all
 }
 
-// OnLead calls f for each shard that this node leads now, and whenever it becomes ready to lead
-// one, with the term. f must not block.
+// OnLeaderReady calls f for each shard that this node leads now, and again whenever the node becomes the ready
+// leader of a shard. f must not block.
 func (n *Node) OnLead(f func(shard allocator.ShardID, term uint64)) { n.replicas.setLeaderCallback(f) }

@@ -14,29 +14,31 @@ import (
 )
 
 const (
-	// peerPollInterval is how often other nodes are asked for the metrics of peers: often enough
-	// for a scrape, seldom enough not to show.
+	// peerPollInterval is how often a node requests the status of its peers. It is short enough for a metrics
+	// scrape, and long enough to add no noticeable load.
 	peerPollInterval = 5 * time.Second
-	// unreachableWarnAfter is how long a node can't be reached before that is logged: a restart takes
-	// less.
+	// unreachableWarnAfter is how long a node must be unreachable before a warning is logged. A restart takes less
+	// time.
 	unreachableWarnAfter = 2 * time.Second
 )
 
-// A peerMonitor measures how far away the other nodes are, what their clocks say and whether
-// their memory is full, and logs which can't be reached.
+// peerMonitor polls the other nodes for their round-trip time, clock offset and memory usage, and logs which nodes
+// are unreachable.
 type peerMonitor struct {
-	peers        *Peers
-	cluster      func() *clusterconfig.Cluster
-	fetchConfig  func(ctx context.Context, from clusterconfig.Peer) // another node knows a newer cluster
+	peers   *Peers
+	cluster func() *clusterconfig.Cluster
+	// fetchConfig is called when a peer has a newer revision of the cluster configuration.
+	fetchConfig  func(ctx context.Context, from clusterconfig.Peer)
 	clock        raftfsm.Clock
 	metrics      *metrics
 	memory       *memoryPressure
 	reachability *reachability
-	onStatuses   func(others []shardrpc.Status, silent bool) // see rollbackWindow
-	log          *slog.Logger
+	// onStatuses receives the responses of each poll. someMissing is true if a peer did not respond.
+	onStatuses func(others []shardrpc.Status, silent bool)
+	log        *slog.Logger
 }
 
-// run watches until ctx ends.
+// run polls the peers until ctx ends.
 func (w *peerMonitor) run(ctx context.Context) {
 	tick := time.NewTicker(peerPollInterval)
 	defer tick.Stop()
@@ -66,7 +68,8 @@ func (w *peerMonitor) run(ctx context.Context) {
 		w.reachability.update(connected)
 		w.onStatuses(statuses, len(statuses) < len(others))
 		previous = others
-		loggedDown, loggedFull = w.logUnreachableNodes(loggedDown), w.logFullNodes(loggedFull, fullNodes)
+		loggedDown = w.logUnreachableNodes(loggedDown)
+		loggedFull = w.logFullNodes(loggedFull, fullNodes)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -75,8 +78,8 @@ func (w *peerMonitor) run(ctx context.Context) {
 	}
 }
 
-// pollPeer asks one node. What is not known is no series: a number from before would
-// look like one of now.
+// pollPeer requests the status of one peer and updates its metrics. If the peer does not respond, pollPeer returns
+// an empty status and deletes the metrics, because stale values would look current.
 func (w *peerMonitor) pollPeer(ctx context.Context, p peer) shardrpc.Status {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -96,14 +99,14 @@ func (w *peerMonitor) pollPeer(ctx context.Context, p peer) shardrpc.Status {
 	return s
 }
 
-// deletePeerMetrics drops what was measured of a node.
+// deletePeerMetrics deletes the round-trip time and clock offset of a node.
 func (w *peerMonitor) deletePeerMetrics(id shardrpc.NodeID) {
 	w.metrics.roundTrip.DeleteLabelValues(string(id))
 	w.metrics.clockOffset.DeleteLabelValues(string(id))
 }
 
-// logFullNodes logs which nodes have no memory for new reservations when they are not those of before, and
-// returns them.
+// logFullNodes logs which nodes have reached their memory limit, and returns their names. It logs nothing if the
+// names equal before, the result of the previous call.
 func (w *peerMonitor) logFullNodes(before string, fullNodes []string) string {
 	if w.memory.localUsage() >= 1 {
 		fullNodes = append(fullNodes, string(w.peers.self))
@@ -119,12 +122,12 @@ func (w *peerMonitor) logFullNodes(before string, fullNodes []string) string {
 	return names
 }
 
-// logUnreachableNodes logs which nodes can't be reached when they are not those of before, and
-// returns them.
+// logUnreachableNodes logs which nodes cannot be reached, and returns their names. It logs nothing if the names
+// equal before, the result of the previous call.
 func (w *peerMonitor) logUnreachableNodes(before string) string {
 	var ids, addrs []string
-	var disconnected []string // those that have not dialled this node either
-	var since time.Time       // since when it is all of them
+	var disconnected []string // The nodes without a connection in either direction.
+	var since time.Time       // When the last of the nodes became unreachable.
 	for _, p := range w.peers.list() {
 		down := p.client.Down()
 		if !down.IsZero() {
@@ -135,7 +138,8 @@ func (w *peerMonitor) logUnreachableNodes(before string) string {
 		if down.IsZero() || time.Since(down) < unreachableWarnAfter {
 			continue
 		}
-		ids, addrs = append(ids, string(p.ID)), append(addrs, p.String())
+		ids = append(ids, string(p.ID))
+		addrs = append(addrs, p.String())
 		if down.After(since) {
 			since = down
 		}
@@ -160,7 +164,7 @@ func (w *peerMonitor) logUnreachableNodes(before string) string {
 	return names
 }
 
-// countShardsWithoutQuorum counts the shards that have no majority without some nodes.
+// countShardsWithoutQuorum returns how many shards have no quorum while the given nodes are down.
 func (w *peerMonitor) countShardsWithoutQuorum(down []string) (shards int) {
 	for _, hosts := range w.cluster().Hosts {
 		missing := 0

@@ -12,8 +12,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// Peers are the other nodes of a cluster with their addresses, and a client to each, while nodes come
-// and go. Methods may be called from any goroutine.
+// Peers tracks the other nodes of a cluster, with an address and an RPC client for each. It is safe for concurrent
+// use.
 type Peers struct {
 	self      shardrpc.NodeID
 	directory *shardrpc.Directory
@@ -23,21 +23,23 @@ type Peers struct {
 	byID map[shardrpc.NodeID]peer
 }
 
-// NewPeers makes peers without any, for the node self, or for a router if that is empty. The directory
-// is told who there is.
-func NewPeers(self shardrpc.NodeID, directory *shardrpc.Directory, connect func(m clusterconfig.Member, addr string) *shardrpc.Client) *Peers {
+// NewPeers returns an empty set of peers for the node self. A standalone router passes an empty ID. The set
+// registers each peer with directory.
+func NewPeers(
+	self shardrpc.NodeID, directory *shardrpc.Directory, connect func(m clusterconfig.Member, addr string) *shardrpc.Client,
+) *Peers {
 	return &Peers{self: self, directory: directory, connect: connect, byID: make(map[shardrpc.NodeID]peer)}
 }
 
-// peer is another node.
+// peer is another node and the client for it.
 type peer struct {
 	clusterconfig.Peer
 	server string
 	client *shardrpc.Client
 }
 
-// Follow makes clients for nodes that are new in the cluster, which begin to connect, and ends those of
-// nodes that are gone. Addresses in known count more than those in the cluster.
+// SyncMembers creates clients for the new members of c, and closes the clients of removed or replaced members. New
+// clients start to connect immediately. An address in known takes precedence over the address in c.
 func (p *Peers) Follow(c *clusterconfig.Cluster, known []clusterconfig.Peer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -46,7 +48,7 @@ func (p *Peers) Follow(c *clusterconfig.Cluster, known []clusterconfig.Peer) {
 		if m, ok := c.Member(id); !ok || m.Server() != old.server {
 			delete(p.byID, id)
 			p.directory.RemoveMember(id)
-			old.client.Close() // nobody needs it any more
+			old.client.Close()
 		}
 	}
 	for _, target := range c.Peers(known) {
@@ -60,7 +62,7 @@ func (p *Peers) Follow(c *clusterconfig.Cluster, known []clusterconfig.Peer) {
 	}
 }
 
-// addr is the peer address of a node.
+// addr returns the address of a node's peer port.
 func (p *Peers) addr(id shardrpc.NodeID) (string, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -68,7 +70,7 @@ func (p *Peers) addr(id shardrpc.NodeID) (string, bool) {
 	return peer.Addr, ok
 }
 
-// Relocate notes another address of a node, and reports whether that is news. Connections that work stay.
+// SetAddress updates the address of a node, and reports whether it changed. Working connections stay open.
 func (p *Peers) Relocate(id shardrpc.NodeID, addr string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -82,7 +84,7 @@ func (p *Peers) Relocate(id shardrpc.NodeID, addr string) bool {
 	return true
 }
 
-// list are the other nodes, in order.
+// list returns the peers, sorted by ID.
 func (p *Peers) list() (others []peer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -93,7 +95,8 @@ func (p *Peers) list() (others []peer) {
 	return others
 }
 
-// connectedIDs are the nodes that this one is connected with; nil: it has not met the others yet.
+// connectedIDs returns the IDs of the connected peers. It returns nil only if p is nil, which is the case while the
+// node starts.
 func (p *Peers) connectedIDs() []shardrpc.NodeID {
 	if p == nil {
 		return nil
@@ -107,7 +110,7 @@ func (p *Peers) connectedIDs() []shardrpc.NodeID {
 	return all
 }
 
-// disconnectedSince are the other nodes, with the time when the connection was lost.
+// disconnectedSince returns, for each disconnected peer, the time when the connection was lost. p may be nil.
 func (p *Peers) disconnectedSince() map[shardrpc.NodeID]time.Time {
 	if p == nil {
 		return nil
@@ -121,8 +124,8 @@ func (p *Peers) disconnectedSince() map[shardrpc.NodeID]time.Time {
 	return all
 }
 
-// Addresses are where the other nodes are. Those that can't be reached come last: a machine that is gone lets who asks
-// it wait.
+// Addresses returns the addresses of the peers. Disconnected peers come last, because a request to a dead machine
+// waits for its timeout.
 func (p *Peers) Addresses() (all []clusterconfig.Peer) {
 	others := p.list()
 	slices.SortStableFunc(others, func(a, b peer) int { return a.client.Down().Compare(b.client.Down()) })
@@ -132,8 +135,8 @@ func (p *Peers) Addresses() (all []clusterconfig.Peer) {
 	return all
 }
 
-// fetchStatuses asks nodes about themselves, all at once, and returns what was
-// answered before ctx ended. While others are waited for, the clocks in an answer go on.
+// fetchStatuses requests the status of the given nodes concurrently, and returns the responses that arrive before
+// ctx ends. It advances the clocks in each response by the time spent waiting for the slower nodes.
 func (p *Peers) fetchStatuses(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status {
 	var mu sync.Mutex
 	var all []shardrpc.Status
@@ -150,7 +153,8 @@ func (p *Peers) fetchStatuses(ctx context.Context, nodes []shardrpc.NodeID) []sh
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			all, receivedAt = append(all, s), append(receivedAt, time.Now())
+			all = append(all, s)
+			receivedAt = append(receivedAt, time.Now())
 		})
 	}
 	requests.Wait()
@@ -160,7 +164,7 @@ func (p *Peers) fetchStatuses(ctx context.Context, nodes []shardrpc.NodeID) []sh
 	return all
 }
 
-// advanceClocks sets the clocks in a status forward.
+// advanceClocks adds elapsed to the wall clock and the log times in a status.
 func advanceClocks(s *shardrpc.Status, elapsed time.Duration) {
 	if !s.WallClock.IsZero() {
 		s.WallClock = s.WallClock.Add(elapsed)
@@ -172,7 +176,7 @@ func advanceClocks(s *shardrpc.Status, elapsed time.Duration) {
 	}
 }
 
-// Close ends all clients.
+// Close closes all clients.
 func (p *Peers) Close() {
 	for _, peer := range p.list() {
 		peer.client.Close()

@@ -13,37 +13,45 @@ import (
 )
 
 const (
-	// placementInterval is how often a leader looks whether its group is as the cluster wants it.
+	// placementInterval is how often a leader compares its Raft group with the cluster configuration.
 	placementInterval = time.Second
-	// leaderTransferDelay is how long another replica should lead before it gets the leadership: longer than
-	// a restarted node needs to have what it missed. An attempt pauses the sale, so each one that fails
-	// doubles the patience with that replica, up to maxTransferDelayDoublings times.
+	// leaderTransferDelay is how long another replica must be the preferred leader before it receives leadership.
+	// It is longer than a restarted node needs to catch up. A transfer pauses sales, so each failed attempt doubles
+	// the delay for that replica, at most maxTransferDelayDoublings times.
 	leaderTransferDelay       = 5 * time.Second
 	maxTransferDelayDoublings = 4
 )
 
-// A placer brings a shard's group to the hosts that the cluster wants for it, during one term in which
-// this replica leads. Each look compares what is there with what is wanted and makes the next change, so
-// whoever leads next goes on.
+// placer moves a shard's Raft group to the nodes that the cluster configuration assigns to it. It runs on the
+// leader for one term. Each step is derived only from the current and the wanted members, so the next leader can
+// continue an unfinished move.
 type placer struct {
-	replica             *replica
-	group               *raftgroup.Group
-	self                string // this replica's server
-	term                uint64
-	transferWantedSince time.Time      // since when another replica should lead, or the last attempt; zero: this one should
-	failedTransfers     map[string]int // attempts to hand over, by server
+	replica *replica
+	group   *raftgroup.Group
+	self    string // The Raft server ID of this replica.
+	term    uint64
+	// transferWantedSince is when another replica became the preferred leader, or the time of the last transfer
+	// attempt. It is zero while this replica should lead.
+	transferWantedSince time.Time
+	failedTransfers     map[string]int // The number of failed leadership transfers, by server ID.
 }
 
 func newPlacer(r *replica, term uint64) *placer {
-	return &placer{replica: r, group: r.group, self: string(r.env.group.Self), term: term, failedTransfers: make(map[string]int)}
+	return &placer{
+		replica:         r,
+		group:           r.group,
+		self:            string(r.env.group.Self),
+		term:            term,
+		failedTransfers: make(map[string]int),
+	}
 }
 
-// run looks until the term ends.
+// run adjusts the group until the term ends.
 func (p *placer) run(ctx context.Context) {
 	tick := time.NewTicker(placementInterval)
 	defer tick.Stop()
 	for {
-		for ctx.Err() == nil && p.applyNextChange(ctx) { // one change follows the other
+		for ctx.Err() == nil && p.applyNextChange(ctx) { // Apply changes until none is possible.
 		}
 		select {
 		case <-tick.C:
@@ -53,7 +61,8 @@ func (p *placer) run(ctx context.Context) {
 	}
 }
 
-// applyNextChange makes the next change of the group, and reports whether it has made one.
+// applyNextChange performs the next membership change or leadership transfer. It reports whether the membership
+// changed.
 func (p *placer) applyNextChange(ctx context.Context) bool {
 	want := p.wantedServers(p.replica.env.cluster())
 	have, index := p.group.Servers()
@@ -82,14 +91,14 @@ func (p *placer) applyNextChange(ctx context.Context) bool {
 	return true
 }
 
-// actionDescriptions are the changes of a group, in words.
+// actionDescriptions contains the log message for each membership change.
 var actionDescriptions = map[placement.Action]string{
 	placement.Learn:   "adding replica as a non-voter",
 	placement.Promote: "promoting replica to voter",
 	placement.Remove:  "removing replica",
 }
 
-// wantedServers names the replicas that the shard shall have, those first that should rather lead.
+// wantedServers returns the server IDs that c assigns to the shard, with the best candidate for leadership first.
 func (p *placer) wantedServers(c *clusterconfig.Cluster) []string {
 	servers := c.Servers(p.replica.shard)
 	penalty := func(server string) int {
@@ -108,7 +117,8 @@ func (p *placer) wantedServers(c *clusterconfig.Cluster) []string {
 	return servers
 }
 
-// isReadyToVote reports whether a replica keeps up and would vote: one that is being rebuilt does not.
+// isReadyToVote reports whether a replica has caught up and would vote. A replica that is being rebuilt does not
+// vote.
 func (p *placer) isReadyToVote(ctx context.Context, server string) bool {
 	if !p.group.KeepsUp(server) {
 		return false
@@ -125,8 +135,8 @@ func (p *placer) isReadyToVote(ctx context.Context, server string) bool {
 	return false
 }
 
-// maybeTransferLeadership lets another replica lead, when it should have for a while. Nothing is under way then, so
-// that no outcome becomes unknown.
+// maybeTransferLeadership transfers leadership to a server once the transfer delay has passed and the server is
+// ready. It first stops the proposer and waits for the proposals in flight, so that no outcome becomes unknown.
 func (p *placer) maybeTransferLeadership(ctx context.Context, to string) {
 	if p.transferWantedSince.IsZero() {
 		p.transferWantedSince = time.Now()

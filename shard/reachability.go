@@ -7,21 +7,26 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// reachability knows which nodes have no connection with a node that others reach. Such a node had better lead nothing:
-// leaders ask each other for units, and its own clients miss what is led on the other side.
+// reachability detects partial network partitions, in which a node has no connection to a peer that other nodes can
+// reach. Such a node should not lead shards. Leaders request transfers from each other, and the node's clients
+// cannot reach the leaders on the other side of the partition.
 type reachability struct {
-	mu               sync.Mutex
-	partitionedPolls map[shardrpc.NodeID]int // in how many looks in a row; a node that dies is not missed by all at once
+	mu sync.Mutex
+	// partitionedPolls counts the consecutive polls in which each node lacked a connection. One poll proves
+	// nothing, because the nodes do not all notice a crash at the same moment.
+	partitionedPolls map[shardrpc.NodeID]int
 }
 
-// update takes whom each node reaches. Nodes of older versions don't say.
+// update records one poll. The map contains the connected peers of each node. The list is nil for nodes of older
+// versions, which do not report it.
 func (r *reachability) update(connected map[shardrpc.NodeID][]shardrpc.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	broken := make(map[shardrpc.NodeID]int)
 	for id, own := range connected {
+		isMissing := func(other shardrpc.NodeID) bool { return other != id && !slices.Contains(own, other) }
 		for _, others := range connected {
-			if own != nil && slices.ContainsFunc(others, func(o shardrpc.NodeID) bool { return o != id && !slices.Contains(own, o) }) {
+			if own != nil && slices.ContainsFunc(others, isMissing) {
 				broken[id] = r.partitionedPolls[id] + 1
 			}
 		}
@@ -29,7 +34,8 @@ func (r *reachability) update(connected map[shardrpc.NodeID][]shardrpc.NodeID) {
 	r.partitionedPolls = broken
 }
 
-// isPartitioned reports whether a node misses one that others reach.
+// isPartitioned reports whether, in at least the last two polls, a node lacked a connection to a peer that other
+// nodes reached.
 func (r *reachability) isPartitioned(id shardrpc.NodeID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -16,13 +16,12 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// A replica is this node's copy of one shard: its part in the Raft group, the state machine, and
-// what follows from leading.
+// replica is this node's copy of one shard. It combines a member of the shard's Raft group, the state machine and
+// the duties of a leader.
 //
-// No replica joins its group before every replica of this node has its first log entry on disk. Hence
-// three steps: openReplica reads what is there, bootstrap writes the first entry of a new group, start
-// joins the group. close undoes all. All methods are safe for concurrent use
-// after start.
+// No replica may join its group before every replica of the node has its first log entry on disk. Starting
+// therefore takes three steps: openReplica reads the stored state, replicaSet.bootstrap writes the first entry of a
+// new group, and start joins the group. All methods are safe for concurrent use after start.
 type replica struct {
 	shard allocator.ShardID
 	env   *replicaEnv
@@ -35,33 +34,37 @@ type replica struct {
 	proposer   *raftfsm.Proposer
 	leadership *leadership
 	stock      *leader.Stock
-	// appliedSignal tells that a batch was applied or a snapshot restored. Take the
-	// channel of wake.next before looking at the state.
+	// appliedSignal fires after a batch is applied or a snapshot is restored. To miss no change, call nextSignal
+	// before reading the state.
 	appliedSignal broadcast
 
 	tasks           *taskGroup
 	shutdownStarted atomic.Bool
-	stopped         chan struct{} // closed when Raft and all goroutines have ended
+	stopped         chan struct{} // Closed when Raft and all goroutines have exited.
 }
 
-// replicaEnv is what the replicas of a node share.
+// replicaEnv holds the dependencies that all replicas of a node share.
 type replicaEnv struct {
-	cfg             Config
-	cluster         func() *clusterconfig.Cluster // the newest
-	group           raftgroup.Config              // what is the same for all shards, as in stock
-	stock           leader.Config
-	memory          *memoryPressure
-	reachability    *reachability
-	fetchStatuses   func(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status // see logTimeSync
-	onLeaderReady   func(shard allocator.ShardID, term uint64)                           // a replica here is ready to lead
-	onConfigApplied func()                                                               // the cluster's record, which shard 0 keeps, may have changed
+	cfg     Config
+	cluster func() *clusterconfig.Cluster // Returns the newest configuration.
+	// group and stock are templates, to which each replica adds its own fields.
+	group         raftgroup.Config
+	stock         leader.Config
+	memory        *memoryPressure
+	reachability  *reachability
+	fetchStatuses func(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status
+	// onLeaderReady is called when a local replica becomes the ready leader of its shard.
+	onLeaderReady func(shard allocator.ShardID, term uint64)
+	// onConfigApplied is called when the cluster configuration in shard 0 may have changed.
+	onConfigApplied func()
 }
 
-// eventBufferBytes is what a node keeps of events, for all its replicas together: those of half a minute at
-// ten thousand changes a second.
+// eventBufferBytes is the memory for recent events that the active shards on a node share. It holds about 30
+// seconds of events at 10,000 changes per second.
 const eventBufferBytes = 32 << 20
 
-// shardEventBufferBytes is that of one shard. One that sells nothing needs none before the cluster is split.
+// shardEventBufferBytes returns the size of one shard's event buffer. An inactive shard gets the share that it
+// needs after a split. It has no events before then.
 func shardEventBufferBytes(c *clusterconfig.Cluster, shard allocator.ShardID) int {
 	if int(shard) < c.Used() {
 		return eventBufferBytes / c.Used()
@@ -69,16 +72,25 @@ func shardEventBufferBytes(c *clusterconfig.Cluster, shard allocator.ShardID) in
 	return eventBufferBytes / c.Shards
 }
 
-// openReplica opens what this node has of a shard. Nothing is changed when that is damaged.
+// openReplica opens the stored state of a shard on this node. If the state is corrupt, it fails without modifying
+// anything.
 func openReplica(env *replicaEnv, shard allocator.ShardID, metrics *raftfsm.Metrics) (*replica, error) {
 	r := &replica{
-		shard: shard, env: env, log: env.cfg.Logger.With("shard", int(shard)), events: events.NewLog(shardEventBufferBytes(env.cluster(), shard)),
-		leadership: newLeadership(), tasks: newTaskGroup(), stopped: make(chan struct{}),
+		shard:      shard,
+		env:        env,
+		log:        env.cfg.Logger.With("shard", int(shard)),
+		events:     events.NewLog(shardEventBufferBytes(env.cluster(), shard)),
+		leadership: newLeadership(),
+		tasks:      newTaskGroup(),
+		stopped:    make(chan struct{}),
 	}
 	cfg := env.group
-	cfg.Shard, cfg.Dir, cfg.Log = shard, clusterconfig.ReplicaDir(env.cfg.DataDir, int(shard)), r.log
+	cfg.Shard = shard
+	cfg.Dir = clusterconfig.ReplicaDir(env.cfg.DataDir, int(shard))
+	cfg.Log = r.log
 	var err error
-	if r.group, err = raftgroup.Open(cfg); err == nil {
+	r.group, err = raftgroup.Open(cfg)
+	if err == nil {
 		r.logTime = &logTimeSync{
 			shard: shard, self: env.cfg.NodeID, leader: r.group.Leader,
 			clock: raftfsm.NewLogClock(env.cfg.Clock), wall: env.cfg.Clock, fetchStatuses: env.fetchStatuses,
@@ -91,7 +103,7 @@ func openReplica(env *replicaEnv, shard allocator.ShardID, metrics *raftfsm.Metr
 	return r, nil
 }
 
-// createFSM makes the state machine, empty.
+// createFSM creates the replica's empty state machine.
 func (r *replica) createFSM(metrics *raftfsm.Metrics) (err error) {
 	cluster := r.env.cluster()
 	r.fsm, err = raftfsm.NewFSM(raftfsm.FSMConfig{
@@ -112,37 +124,43 @@ func (r *replica) createFSM(metrics *raftfsm.Metrics) (err error) {
 	return err
 }
 
-// activeShardsInRecord is how many shards decide reservations by a record of shard 0.
+// activeShardsInRecord returns the number of active shards in an encoded cluster configuration, or 0 if the
+// configuration is invalid.
 func activeShardsInRecord(r raftfsm.Record) int {
 	c, err := clusterconfig.Parse([]byte(r.Content), "the cluster configuration in shard 0")
 	if err != nil {
-		return 0 // who adopts it will say why that can't be
+		return 0 // clusterManager.run reports the error.
 	}
 	return c.Selling()
 }
 
-// onApplied is called by the state machine when it has gone on.
+// onApplied is called by the state machine after it has applied entries.
 func (r *replica) onApplied(uint64) {
 	r.appliedSignal.wakeAll()
 	if r.fsm.Restoring() {
-		r.leadership.restartTerm() // it must not work for a stock that is being replaced
+		r.leadership.restartTerm() // Stop managing stock that the restore is replacing.
 	}
 }
 
-// start joins the group.
+// start joins the Raft group and starts the replica's goroutines.
 func (r *replica) start() (err error) {
 	notifications := make(chan bool, 1)
 	r.tasks.run(func(ctx context.Context) { r.leadership.watchNotifications(ctx, notifications) })
 	if err = r.group.Start(r.fsm, notifications); err == nil {
 		r.proposer, err = raftfsm.NewProposer(raftfsm.ProposerConfig{
-			Raft: r.group.Raft, FSM: r.fsm, Limits: raftfsm.DefaultLimits(), ReturnsFor: allocator.Millis(r.env.cfg.ReturnsFor.Milliseconds()),
+			Raft:       r.group.Raft,
+			FSM:        r.fsm,
+			Limits:     raftfsm.DefaultLimits(),
+			ReturnsFor: allocator.Millis(r.env.cfg.ReturnsFor.Milliseconds()),
 		})
 	}
 	if err != nil {
 		return fmt.Errorf("start shard %d: %w", r.shard, err)
 	}
 	cfg := r.env.stock
-	cfg.Shard, cfg.Replica, cfg.Log = r.shard, r, r.log
+	cfg.Shard = r.shard
+	cfg.Replica = r
+	cfg.Log = r.log
 	r.stock = leader.New(cfg)
 	r.tasks.run(func(ctx context.Context) { r.leadership.forEachTerm(ctx, r.leadTerm) })
 	r.tasks.run(r.group.Run)
@@ -150,21 +168,22 @@ func (r *replica) start() (err error) {
 	return nil
 }
 
-// ServingTerm is the term in which this replica leads and has applied everything that was
-// committed before; false: it does not, as far as it knows.
+// ServingTerm returns the current term. The result ok is true if the replica believes that it is the leader, has
+// applied all entries of earlier terms, and is not being restored.
 func (r *replica) ServingTerm() (term uint64, ok bool) {
 	term = r.group.Raft.CurrentTerm()
 	return term, r.leadership.readyTerm.Load() == term && r.group.Leading() && !r.fsm.Restoring()
 }
 
-// isReadyLeader reports whether this replica leads and has applied everything before its term.
+// isReadyLeader reports whether this replica is the leader and can serve requests. See ServingTerm.
 func (r *replica) isReadyLeader() bool {
 	_, ok := r.ServingTerm()
 	return ok
 }
 
-// checkServing is why this replica may not answer for its shard, and who else to ask; ReasonNone: it may. A strong answer
-// must include everything that was answered before, and waits for a barrier.
+// checkServing returns ReasonNone if this replica may serve a read for its shard. Otherwise, it returns the reason
+// and the current leader, if known. If strong is true, the read must be linearizable, so checkServing waits for a
+// Raft barrier.
 func (r *replica) checkServing(ctx context.Context, strong bool) (reason shardrpc.Reason, leader shardrpc.NodeID) {
 	reason, leader = r.checkLeader()
 	if reason != shardrpc.ReasonNone || !strong || r.group.Barrier(ctx) == nil {
@@ -179,22 +198,23 @@ func (r *replica) checkServing(ctx context.Context, strong bool) (reason shardrp
 	return reason, leader
 }
 
-// checkLeader is why this replica does not lead and serve, and who does; ReasonNone: it does.
+// checkLeader returns ReasonNone if this replica is the ready leader. Otherwise, it returns the reason and the
+// current leader, if known.
 func (r *replica) checkLeader() (shardrpc.Reason, shardrpc.NodeID) {
 	switch leader, _ := r.group.Leader(); {
 	case r.isReadyLeader():
 		return shardrpc.ReasonNone, ""
 	case r.group.Leading():
 		return r.notReadyReason(), ""
-	case leader == r.env.cfg.NodeID: // it was, until just now
+	case leader == r.env.cfg.NodeID: // This replica has just lost leadership.
 		return shardrpc.ReasonNotLeader, ""
 	default:
 		return shardrpc.ReasonNotLeader, leader
 	}
 }
 
-// Voters are the nodes whose replicas vote. One that was replaced or has left is named by its server: what its
-// successor says must not be counted for it.
+// Voters returns the IDs of the nodes whose replicas vote. A voter that was replaced or removed is listed by its
+// Raft server ID instead, so that responses from a new node with the same ID are not counted for it.
 func (r *replica) Voters() (nodes []shardrpc.NodeID) {
 	cluster := r.env.cluster()
 	servers, _ := r.group.Servers()
@@ -211,7 +231,7 @@ func (r *replica) Voters() (nodes []shardrpc.NodeID) {
 	return nodes
 }
 
-// status is what the replica tells about itself.
+// status returns the replica's part of the node status.
 func (r *replica) status() shardrpc.ShardStatus {
 	leader, since := r.group.Leader()
 	progress := r.fsm.Progress()
@@ -241,14 +261,14 @@ func (r *replica) status() shardrpc.ShardStatus {
 	return status
 }
 
-// close ends the replica. When ctx ends it waits no longer.
+// close stops the replica. It stops waiting when ctx ends.
 func (r *replica) close(ctx context.Context) error {
 	r.tasks.stop()
 	if r.proposer != nil {
 		r.proposer.Close()
 	}
 	r.group.Stop(ctx)
-	if r.shutdownStarted.CompareAndSwap(false, true) { // a caller whose ctx ended may close again
+	if r.shutdownStarted.CompareAndSwap(false, true) { // close may be called again after a timeout.
 		go func() {
 			r.group.Shutdown()
 			r.tasks.running.Wait()

@@ -12,32 +12,32 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// What packages stock and levels ask of a replica.
+// This file implements the interfaces through which packages leader and levels use a replica.
 
 var (
 	_ leader.Replica = (*replica)(nil)
 	_ levels.Replica = (*replica)(nil)
 )
 
-// Shard is the shard of the replica.
+// Shard returns the ID of the replica's shard.
 func (r *replica) Shard() allocator.ShardID { return r.shard }
 
-// VotingTerm is the current term, if the replica can tell that it has not voted in a later one.
-// While it is being rebuilt it can't.
+// VotingTerm returns the current term. The result ok is true if the replica is sure that it has not voted in a
+// later term. A replica that is being rebuilt cannot be sure.
 func (r *replica) VotingTerm() (term uint64, ok bool) {
 	return r.group.Raft.CurrentTerm(), !r.group.Rebuilding()
 }
 
-// Rate is how many units of a SKU a second were asked for here lately.
+// Rate returns the recent demand for a SKU on this shard, in units per second.
 func (r *replica) Rate(sku allocator.SKU) float64 { return r.stock.Rate(sku) }
 
-// Read looks at the applied state.
+// Read calls read with the applied state.
 func (r *replica) Read(read func(*ledger.State)) { r.fsm.Read(read) }
 
-// AppliedIndex is the last log entry applied.
+// AppliedIndex returns the index of the last applied log entry.
 func (r *replica) AppliedIndex() uint64 { return r.fsm.Progress().Index }
 
-// Applied is closed when the next log entry has been applied.
+// Applied returns a channel that is closed when the next log entry has been applied.
 func (r *replica) Applied() <-chan struct{} { return r.appliedSignal.nextSignal() }
 
 // Now implements leader.Replica.
@@ -46,10 +46,11 @@ func (r *replica) Now() allocator.Millis {
 	return now
 }
 
-// Submit puts a command into the log, if the replica leads.
+// Submit proposes a command. The proposal fails unless the replica is the ready leader.
 func (r *replica) Submit(item *raftfsm.Item) { r.proposer.Submit(item) }
 
-// Response is a completion as other nodes read it.
+// Response converts the completion of a proposal to an RPC response. For a failed proposal, it adds the current
+// leader, or the time since which there has been none.
 func (r *replica) Response(c raftfsm.Completion) shardrpc.Response {
 	resp := shardrpc.Response{Outcome: c.Outcome, Reason: c.Reason, Shard: r.shard, Result: c.Result}
 	if c.Outcome == shardrpc.Applied {
@@ -65,10 +66,11 @@ func (r *replica) Response(c raftfsm.Completion) shardrpc.Response {
 	return resp
 }
 
-// memoryFullFormat is the first format whose nodes know ReasonMemoryFull.
+// memoryFullFormat is the first format in which nodes understand ReasonMemoryFull.
 const memoryFullFormat format.Version = 4
 
-// NoRoom implements leader.Replica. While there is room it costs no lock.
+// NoRoom implements leader.Replica. It returns the reason to reject new reservations if a node with a replica of
+// the shard has reached its memory limit, and otherwise ReasonNone. It takes no lock while no node is full.
 func (r *replica) NoRoom() shardrpc.Reason {
 	memory := r.env.memory
 	localFull, fullPeers := memory.localUsage() >= 1, memory.fullPeers.Load()

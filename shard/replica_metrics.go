@@ -7,8 +7,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// stateCollector reports where each replica stands when it is asked, so that
-// nothing needs to be kept up to date.
+// stateCollector exports the Raft state of each replica as metrics. It reads the state during a scrape, so no gauge
+// needs to be kept up to date.
 type stateCollector struct {
 	replicas func() []*replica
 
@@ -58,7 +58,8 @@ func (c *stateCollector) collectReplica(ch chan<- prometheus.Metric, r *replica)
 	gauge(c.commit, r.group.Raft.CommitIndex())
 	gauge(c.applied, r.group.Raft.AppliedIndex())
 	if leading {
-		nodes := make(map[shardrpc.NodeID]uint64) // one that replaces itself is there twice
+		// A node that is being replaced has two server IDs, the old and the new incarnation.
+		nodes := make(map[shardrpc.NodeID]uint64)
 		for server, lag := range r.group.Lags() {
 			node := clusterconfig.NodeOf(server)
 			nodes[node] = max(nodes[node], lag)

@@ -23,26 +23,27 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// replicaSet are those of a node. Nobody sees one before it runs, and at the start of the node before
-// all of them run.
+// replicaSet holds the replicas of a node. Other goroutines see a replica only once it runs. During startup, they
+// see no replica until all replicas run.
 type replicaSet struct {
-	env     *replicaEnv                            // set by start
-	metrics map[allocator.ShardID]*raftfsm.Metrics // kept when a replica leaves: they can't be registered twice
-	// opened are those that may still run. They are changed by the goroutine that opens the node,
-	// and later by that of clusterManager.run.
+	env *replicaEnv // Set by start.
+	// metrics outlive a removed replica, because they cannot be registered twice.
+	metrics map[allocator.ShardID]*raftfsm.Metrics
+	// opened contains the replicas that have not been closed. Only the goroutine that opens the node modifies it,
+	// and later only clusterManager.run.
 	opened         []*replica
-	published      atomic.Pointer[replicaList] // once all run
+	published      atomic.Pointer[replicaList] // nil until all initial replicas run.
 	leaderCallback atomic.Pointer[func(allocator.ShardID, uint64)]
 }
 
-// replicaList are the replicas at one moment.
+// replicaList is an immutable list of the running replicas.
 type replicaList struct {
-	all     []*replica // in the order of their shards
-	byShard []*replica // nil entries: no replica here
+	all     []*replica // Sorted by shard.
+	byShard []*replica // An element is nil if the shard has no local replica.
 }
 
-// start opens the replicas that are placed on this node, gives them their first entry in a
-// new cluster, and starts them when all have it on disk.
+// start opens the replicas that belong on this node. In a new cluster, it writes their first log entries. It starts
+// the replicas only when all of them have that entry on disk.
 func (s *replicaSet) start(env *replicaEnv, f *clusterconfig.Formation) error {
 	s.env, s.metrics = env, make(map[allocator.ShardID]*raftfsm.Metrics)
 	cluster := env.cluster()
@@ -71,8 +72,9 @@ func (s *replicaSet) start(env *replicaEnv, f *clusterconfig.Formation) error {
 	return nil
 }
 
-// shouldOpen reports whether the node has a replica of a shard when it starts: one that it shall have, or one
-// that may still be needed by its group. What a deleted one has left is deleted.
+// shouldOpen reports whether the node must open a replica of a shard at startup. That is the case if the replica is
+// assigned to the node, or if its directory still exists, because its group may need it. shouldOpen also deletes
+// the remains of a removed replica.
 func (s *replicaSet) shouldOpen(shard allocator.ShardID, hosts []string) (bool, error) {
 	if slices.Contains(hosts, string(s.env.cfg.NodeID)) {
 		return true, nil
@@ -92,7 +94,7 @@ func (s *replicaSet) shouldOpen(shard allocator.ShardID, hosts []string) (bool, 
 	return false, s.env.group.Journal.Try(log.Reset)
 }
 
-// openOne opens the replica of a shard.
+// openOne opens the replica of a shard and adds it to s.opened.
 func (s *replicaSet) openOne(shard allocator.ShardID, hosts []string) (*replica, error) {
 	s.env.group.Metrics.NoAlarms(shard, hosts, s.env.cfg.NodeID)
 	if s.metrics[shard] == nil {
@@ -105,9 +107,9 @@ func (s *replicaSet) openOne(shard allocator.ShardID, hosts []string) (*replica,
 	return r, err
 }
 
-// bootstrap gives each replica of a new cluster its first entry, and notes that
-// all have it. A crash in between repeats it for those that have none: no
-// replica has voted by then.
+// bootstrap writes the first log entry of each replica of a new cluster, and then records that the node is
+// bootstrapped. After a crash in between, it is repeated for the replicas without an entry. That is safe because no
+// replica has voted yet.
 func (s *replicaSet) bootstrap(cluster *clusterconfig.Cluster, f *clusterconfig.Formation) error {
 	if f.Bootstrapped() {
 		return nil
@@ -120,7 +122,7 @@ func (s *replicaSet) bootstrap(cluster *clusterconfig.Cluster, f *clusterconfig.
 	return f.SetBootstrapped()
 }
 
-// add opens a replica that has been placed on this node, for the others to fill.
+// add starts an empty replica that has been assigned to this node. The shard's leader then sends it the data.
 func (s *replicaSet) add(shard allocator.ShardID, hosts []string) error {
 	r, err := s.openOne(shard, hosts)
 	if err != nil {
@@ -135,14 +137,14 @@ func (s *replicaSet) add(shard allocator.ShardID, hosts []string) error {
 }
 
 const (
-	// removeReplicaTimeout bounds the end of one replica.
+	// removeReplicaTimeout limits how long remove waits for a replica to stop.
 	removeReplicaTimeout = 10 * time.Second
-	// deletedSuffix ends the name of a directory whose replica has moved away.
+	// deletedSuffix is appended to the name of a replica's directory before the directory is deleted.
 	deletedSuffix = ".deleted"
 )
 
-// remove ends a replica that has left its group, and deletes what it had. Its directory gets another name
-// first, so that a crash leaves all of it or nothing.
+// remove stops a replica that has left its group, and deletes its data. It renames the directory first, so that a
+// crash leaves either a complete replica or none.
 func (s *replicaSet) remove(ctx context.Context, r *replica) error {
 	ctx, cancel := context.WithTimeout(ctx, removeReplicaTimeout)
 	defer cancel()
@@ -154,14 +156,20 @@ func (s *replicaSet) remove(ctx context.Context, r *replica) error {
 	s.publish()
 	dir := clusterconfig.ReplicaDir(s.env.cfg.DataDir, int(r.shard))
 	deletedDir := dir + deletedSuffix
-	if err := errors.Join(os.RemoveAll(deletedDir), os.Rename(dir, deletedDir), platform.SyncDir(filepath.Dir(deletedDir)), os.RemoveAll(deletedDir)); err != nil {
+	err := errors.Join(
+		os.RemoveAll(deletedDir),
+		os.Rename(dir, deletedDir),
+		platform.SyncDir(filepath.Dir(deletedDir)),
+		os.RemoveAll(deletedDir),
+	)
+	if err != nil {
 		return fmt.Errorf("delete relocated replica: %w", err)
 	}
 	r.log.Info("deleted local copy of relocated replica")
 	return s.env.group.Journal.Try(s.env.group.Journal.Log(int(r.shard)).Reset)
 }
 
-// publish shows the replicas that were opened, which all run.
+// publish makes the opened replicas visible to other goroutines. All of them must be running.
 func (s *replicaSet) publish() {
 	list := &replicaList{byShard: make([]*replica, s.env.cluster().Shards)}
 	for _, r := range s.opened {
@@ -175,10 +183,10 @@ func (s *replicaSet) publish() {
 	s.published.Store(list)
 }
 
-// isStarted reports whether all replicas that the node had at its start run.
+// isStarted reports whether the node has started all its initial replicas.
 func (s *replicaSet) isStarted() bool { return s.published.Load() != nil }
 
-// all gives the replicas.
+// all returns the running replicas, sorted by shard.
 func (s *replicaSet) all() []*replica {
 	if list := s.published.Load(); list != nil {
 		return list.all
@@ -186,7 +194,7 @@ func (s *replicaSet) all() []*replica {
 	return nil
 }
 
-// get gives the replica of a shard; nil: there is none here.
+// get returns the local replica of a shard, or nil if there is none.
 func (s *replicaSet) get(shard allocator.ShardID) *replica {
 	if list := s.published.Load(); list != nil && int(shard) < len(list.byShard) {
 		return list.byShard[shard]
@@ -194,9 +202,11 @@ func (s *replicaSet) get(shard allocator.ShardID) *replica {
 	return nil
 }
 
-// servingReplica gives the replica of a shard if it may answer for that; see replica.checkServing. Else it is nil, and
-// reason and leader say why and who else to ask.
-func (s *replicaSet) servingReplica(ctx context.Context, shard allocator.ShardID, strong bool) (r *replica, reason shardrpc.Reason, leader shardrpc.NodeID) {
+// servingReplica returns the local replica of a shard if it may serve a read. Otherwise, it returns nil, the reason
+// and the current leader, if known. See replica.checkServing.
+func (s *replicaSet) servingReplica(
+	ctx context.Context, shard allocator.ShardID, strong bool,
+) (r *replica, reason shardrpc.Reason, leader shardrpc.NodeID) {
 	if r = s.get(shard); r == nil {
 		return nil, shardrpc.ReasonNoReplica, ""
 	}
@@ -206,7 +216,7 @@ func (s *replicaSet) servingReplica(ctx context.Context, shard allocator.ShardID
 	return r, reason, leader
 }
 
-// forBackup gives the replica of a shard as package backup needs it; nil: there is none here.
+// forBackup returns the local replica of a shard in the form that package backup uses, or nil if there is none.
 func (s *replicaSet) forBackup(shard allocator.ShardID) *backup.Replica {
 	r := s.get(shard)
 	if r == nil {
@@ -215,7 +225,8 @@ func (s *replicaSet) forBackup(shard allocator.ShardID) *backup.Replica {
 	return &backup.Replica{Group: r.group, FSM: r.fsm, Now: r.logTime.now, Serves: r.checkServing}
 }
 
-// readPreSplitState implements leader.Former.
+// readPreSplitState implements leader.Former. It calls read with the state of shard 0 if the node has a replica of
+// that shard and the shard has been split. It reports whether it called read.
 func (s *replicaSet) readPreSplitState(read func(*ledger.State)) (split bool) {
 	r := s.get(0)
 	if r == nil {
@@ -229,8 +240,8 @@ func (s *replicaSet) readPreSplitState(read func(*ledger.State)) (split bool) {
 	return split
 }
 
-// leaderlessSince is since when the replica of a shard knows no leader;
-// zero: it knows one, or there is no replica here.
+// leaderlessSince returns the time since which the local replica of a shard has known no leader. It returns the
+// zero time if a leader is known or there is no local replica.
 func (s *replicaSet) leaderlessSince(shard allocator.ShardID) time.Time {
 	if r := s.get(shard); r != nil {
 		if leader, since := r.group.Leader(); leader == "" {
@@ -240,7 +251,7 @@ func (s *replicaSet) leaderlessSince(shard allocator.ShardID) time.Time {
 	return time.Time{}
 }
 
-// stocks are those of the replicas.
+// stocks returns the leader.Stock of each running replica.
 func (s *replicaSet) stocks() (all []*leader.Stock) {
 	for _, r := range s.all() {
 		all = append(all, r.stock)
@@ -248,15 +259,15 @@ func (s *replicaSet) stocks() (all []*leader.Stock) {
 	return all
 }
 
-// levelsChanged tells the leaders here, who may have proposals in line.
+// levelsChanged notifies the local leaders that the levels of some SKUs changed, because requests in their wait
+// queues may now proceed.
 func (s *replicaSet) levelsChanged(skus []allocator.SKU) {
 	for _, r := range s.all() {
 		r.stock.LevelsChanged(skus)
 	}
 }
 
-// setLeaderCallback has f called with each shard that is led here, and its term: now, and whenever a
-// replica is ready to lead.
+// setLeaderCallback calls f for each shard that this node leads now, and registers f for notifyLeaderReady.
 func (s *replicaSet) setLeaderCallback(f func(shard allocator.ShardID, term uint64)) {
 	s.leaderCallback.Store(&f)
 	for _, r := range s.all() {
@@ -266,14 +277,14 @@ func (s *replicaSet) setLeaderCallback(f func(shard allocator.ShardID, term uint
 	}
 }
 
-// notifyLeaderReady is called by a replica that is ready to lead.
+// notifyLeaderReady calls the leader callback, if there is one. A replica calls it after becoming the ready leader.
 func (s *replicaSet) notifyLeaderReady(shard allocator.ShardID, term uint64) {
 	if f := s.leaderCallback.Load(); f != nil {
 		(*f)(shard, term)
 	}
 }
 
-// forEachConcurrently runs f for all replicas at once, and joins their errors.
+// forEachConcurrently calls f for all replicas in parallel, and joins their errors.
 func forEachConcurrently(all []*replica, f func(*replica) error) error {
 	errs := make([]error, len(all))
 	var running sync.WaitGroup
@@ -284,21 +295,22 @@ func forEachConcurrently(all []*replica, f func(*replica) error) error {
 	return errors.Join(errs...)
 }
 
-// drain finishes the proposals under way, and hands the leaderships over. What is not done when
-// ctx ends is only logged: the caller said how long to wait.
+// drain finishes the proposals in flight and transfers leadership of all shards. Work that is unfinished when ctx
+// ends is only logged, because the caller chose the deadline.
 func (s *replicaSet) drain(ctx context.Context, log *slog.Logger) {
 	_ = forEachConcurrently(s.all(), func(r *replica) error {
 		if err := r.proposer.Drain(ctx); err != nil {
 			log.Warn("some in-flight proposals were aborted", "shard", int(r.shard), "error", err)
 		}
 		if err := r.group.HandOver(ctx, ""); err != nil {
-			log.Info("leadership transfer failed; the remaining replicas will elect a leader", "shard", int(r.shard), "error", err)
+			log.Info("leadership transfer failed; the remaining replicas will elect a leader",
+				"shard", int(r.shard), "error", err)
 		}
 		return nil
 	})
 }
 
-// close closes all that were opened. When ctx ends it waits no longer.
+// close closes all opened replicas. It stops waiting when ctx ends.
 func (s *replicaSet) close(ctx context.Context) error {
 	return forEachConcurrently(s.opened, func(r *replica) error { return r.close(ctx) })
 }

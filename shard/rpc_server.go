@@ -13,9 +13,9 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// rpcServer is how a node answers what routers and other nodes ask: the router in this
-// process directly, others over the peer port. All methods may be called from many goroutines
-// at once, also while the node still opens.
+// rpcServer implements shardrpc.Node for a Node. The router in the same process calls it directly, and other
+// processes call it through the peer port. Its methods are safe for concurrent use, even while the node is still
+// starting.
 type rpcServer struct{ node *Node }
 
 var _ shardrpc.Node = rpcServer{}
@@ -30,8 +30,8 @@ func (srv rpcServer) Propose(p *shardrpc.Proposal) {
 	r.stock.Propose(p)
 }
 
-// Buckets implements shardrpc.Node. Shards are asked side by side, because each
-// barrier takes a commit.
+// Buckets implements shardrpc.Node. Linearizable reads of several shards run in parallel, because each waits for a
+// barrier to commit.
 func (srv rpcServer) Buckets(ctx context.Context, req shardrpc.BucketsRequest) ([]shardrpc.BucketAnswer, error) {
 	all := make([]shardrpc.BucketAnswer, len(req.Shards))
 	var wg sync.WaitGroup
@@ -46,11 +46,14 @@ func (srv rpcServer) Buckets(ctx context.Context, req shardrpc.BucketsRequest) (
 	return all, nil
 }
 
-// readBucket reports from one shard.
-func (srv rpcServer) readBucket(ctx context.Context, shard allocator.ShardID, req shardrpc.BucketsRequest) shardrpc.BucketAnswer {
+// readBucket reads the requested stock levels from one shard.
+func (srv rpcServer) readBucket(
+	ctx context.Context, shard allocator.ShardID, req shardrpc.BucketsRequest,
+) shardrpc.BucketAnswer {
 	resp := shardrpc.BucketAnswer{Shard: shard}
-	var r *replica
-	if r, resp.Reason, resp.Leader = srv.node.replicas.servingReplica(ctx, shard, req.Strong); r == nil {
+	r, reason, leader := srv.node.replicas.servingReplica(ctx, shard, req.Strong)
+	resp.Reason, resp.Leader = reason, leader
+	if r == nil {
 		return resp
 	}
 	report, waiting := r.stock.Report(req.SKU)
@@ -63,7 +66,8 @@ func (srv rpcServer) readBucket(ctx context.Context, shard allocator.ShardID, re
 		resp.Levels = make([]allocator.BucketReport, len(req.More))
 		r.fsm.Read(func(st *ledger.State) {
 			for i, sku := range req.More {
-				if resp.Levels[i] = st.Level(sku); req.Described || resp.Levels[i].Policy.Composed {
+				resp.Levels[i] = st.Level(sku)
+				if req.Described || resp.Levels[i].Policy.Composed {
 					resp.Levels[i].Metadata = st.Metadata(sku)
 				}
 			}
@@ -74,9 +78,12 @@ func (srv rpcServer) readBucket(ctx context.Context, shard allocator.ShardID, re
 }
 
 // Reservation implements shardrpc.Node.
-func (srv rpcServer) Reservation(ctx context.Context, req shardrpc.ReservationRequest) (resp shardrpc.ReservationAnswer, err error) {
-	var r *replica
-	if r, resp.Reason, resp.Leader = srv.node.replicas.servingReplica(ctx, req.ID.Shard, true); r == nil {
+func (srv rpcServer) Reservation(
+	ctx context.Context, req shardrpc.ReservationRequest,
+) (resp shardrpc.ReservationAnswer, err error) {
+	r, reason, leader := srv.node.replicas.servingReplica(ctx, req.ID.Shard, true)
+	resp.Reason, resp.Leader = reason, leader
+	if r == nil {
 		return resp, nil
 	}
 	r.fsm.Read(func(st *ledger.State) {
@@ -89,10 +96,12 @@ func (srv rpcServer) Reservation(ctx context.Context, req shardrpc.ReservationRe
 	return resp, nil
 }
 
-// SKUs implements shardrpc.Node. A search reads a frozen view, so that it keeps no batch waiting.
+// SKUs implements shardrpc.Node. A search reads a frozen view of the state, so that it does not block the state
+// machine.
 func (srv rpcServer) SKUs(ctx context.Context, req shardrpc.SKUsRequest) (resp shardrpc.SKUsAnswer, err error) {
-	var r *replica
-	if r, resp.Reason, resp.Leader = srv.node.replicas.servingReplica(ctx, req.Shard, false); r == nil {
+	r, reason, leader := srv.node.replicas.servingReplica(ctx, req.Shard, false)
+	resp.Reason, resp.Leader = reason, leader
+	if r == nil {
 		return resp, nil
 	}
 	r.fsm.List(req.Brief(), func(view *ledger.View, names ledger.Names) { resp = req.Of(view, names) })
@@ -101,10 +110,10 @@ func (srv rpcServer) SKUs(ctx context.Context, req shardrpc.SKUsRequest) (resp s
 
 // Exist implements shardrpc.Node.
 func (srv rpcServer) Exist(ctx context.Context, req shardrpc.ExistRequest) (resp shardrpc.ExistAnswer, err error) {
-	var r *replica
-	// After a barrier: that there is no such SKU is a final answer, which a replica
-	// that has just lost its leadership must not give.
-	if r, resp.Reason, resp.Leader = srv.node.replicas.servingReplica(ctx, req.Shard, true); r == nil {
+	// The read must be linearizable. Callers treat a missing SKU as final, so a deposed leader must not report one.
+	r, reason, leader := srv.node.replicas.servingReplica(ctx, req.Shard, true)
+	resp.Reason, resp.Leader = reason, leader
+	if r == nil {
 		return resp, nil
 	}
 	resp.Exist = make([]bool, len(req.SKUs))
@@ -200,10 +209,12 @@ func (srv rpcServer) History(ctx context.Context, request []byte) ([]byte, error
 	return srv.node.cfg.History(ctx, request)
 }
 
-// Open implements shardrpc.Node, from a frozen view as SKUs does.
+// Open implements shardrpc.Node. A search reads a frozen view of the state, so that it does not block the state
+// machine.
 func (srv rpcServer) Open(ctx context.Context, req shardrpc.OpenRequest) (resp shardrpc.OpenAnswer, err error) {
-	var r *replica
-	if r, resp.Reason, resp.Leader = srv.node.replicas.servingReplica(ctx, req.Shard, true); r == nil {
+	r, reason, leader := srv.node.replicas.servingReplica(ctx, req.Shard, true)
+	resp.Reason, resp.Leader = reason, leader
+	if r == nil {
 		return resp, nil
 	}
 	if req.Filter.Key != (allocator.Key{}) {
@@ -219,8 +230,9 @@ func (srv rpcServer) Open(ctx context.Context, req shardrpc.OpenRequest) (resp s
 	return resp, nil
 }
 
-// advertisedAddress is that of this node's peer port for the others: the one that they know, or the one that it listens on if
-// they learn from it where it has moved to.
+// advertisedAddress returns the peer address that this node reports in its status. That is normally the address
+// that the other nodes have on record. A node that gossips its address reports its listen address instead, unless
+// that is a wildcard.
 func (srv rpcServer) advertisedAddress() string {
 	cfg := &srv.node.cfg
 	useListenAddr := cfg.Movable && srv.node.port.Cluster() != "" && !isWildcardAddress(cfg.Listen)
@@ -230,8 +242,8 @@ func (srv rpcServer) advertisedAddress() string {
 	return cfg.Listen
 }
 
-// isWildcardAddress reports whether an address is that of all addresses of the machine, which
-// nobody can dial.
+// isWildcardAddress reports whether addr names no specific host, such as ":8402" or "0.0.0.0:8402". Other nodes
+// cannot dial such an address.
 func isWildcardAddress(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	ip := net.ParseIP(host)

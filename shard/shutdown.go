@@ -10,27 +10,27 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// How a node ends: because it is asked to, or because it can't go on.
+// This file shuts a node down, either on request or after a fatal error.
 
-// failedCloseTimeout bounds the closing of a node that can't go on, whose replicas
-// may never end.
+// failedCloseTimeout limits Close after a fatal error, because the replicas of a failed node may never stop.
 const failedCloseTimeout = time.Second
 
-// shutdownState is what a node knows of its end.
+// shutdownState records whether and why a node is shutting down.
 type shutdownState struct {
-	closing   atomic.Bool // it was asked to end
-	failed    atomic.Bool // it can't go on
+	closing   atomic.Bool // The node has started to close.
+	failed    atomic.Bool // A fatal error has occurred.
 	fatalOnce sync.Once
-	fault     atomic.Pointer[shardrpc.Fault]
-	fatalErr  chan error // why it can't; capacity 1
+	fault     atomic.Pointer[shardrpc.Fault] // The fault to report to the other nodes, if any.
+	fatalErr  chan error                     // Receives the first fatal error. Its capacity is 1.
 }
 
-// Fatal gives the reason when the node can't go on, at most one. The program should log it and
-// exit. While the node is being closed it may not be read any more, so then the node logs it.
+// Fatal returns a channel that receives at most one error, when the node cannot continue. The program should log
+// the error and exit. The channel may have no reader during Close, so the node itself logs a fatal error that
+// occurs then.
 func (n *Node) Fatal() <-chan error { return n.shutdown.fatalErr }
 
-// fatal cuts the node off and tells why. It does not wait for anything: the
-// caller may hold up what would have to be waited for.
+// fatal disconnects the node from the cluster and publishes err on the Fatal channel. It does not wait for other
+// goroutines, because they may be blocked by the caller.
 func (n *Node) fatal(err error) {
 	n.shutdown.fatalOnce.Do(func() {
 		n.shutdown.failed.Store(true)
@@ -38,13 +38,13 @@ func (n *Node) fatal(err error) {
 			n.log.Error("error during shutdown: " + err.Error())
 		}
 		go n.port.Close()
-		n.saveFault(err) // before anybody ends the process
+		n.saveFault(err) // Save it before the receiver exits the process.
 		n.shutdown.fatalErr <- err
 	})
 }
 
-// joinFatalError is why the node could not be opened: err, after the reason why the node can't go on
-// if that is another one.
+// joinFatalError returns err, an error from opening the node. If a different fatal error has occurred, it puts that
+// error in front of err.
 func (s *shutdownState) joinFatalError(err error) error {
 	select {
 	case first := <-s.fatalErr:
@@ -56,10 +56,11 @@ func (s *shutdownState) joinFatalError(err error) error {
 	return err
 }
 
-// Close stops the node: it refuses new work, finishes what is in flight, hands
-// its leaderships over, and closes everything. When ctx ends it hurries; what
-// was acknowledged is on disk in any case. A node that can't go on has nothing to
-// finish, and is not waited for: goroutines of its replicas may never end.
+// Close stops the node. It rejects new work, finishes the proposals in flight, transfers leadership of its shards
+// and closes all resources. When ctx ends, Close stops waiting. Acknowledged writes are on disk in any case.
+//
+// After a fatal error, Close skips the graceful steps and waits only briefly, because the goroutines of the
+// replicas may never exit.
 func (n *Node) Close(ctx context.Context) error {
 	limit := n.cfg.Timing.Close
 	n.shutdown.closing.Store(true)
@@ -75,7 +76,7 @@ func (n *Node) Close(ctx context.Context) error {
 	return n.closeResources(ctx)
 }
 
-// closeResources closes what is open, in the reverse order of open.
+// closeResources closes everything that Node.open has opened, in reverse order.
 func (n *Node) closeResources(ctx context.Context) error {
 	n.shutdown.closing.Store(true)
 	n.sendFaultReport()
@@ -86,7 +87,7 @@ func (n *Node) closeResources(ctx context.Context) error {
 		n.dispatcher.Directory().Close()
 	}
 	if n.server != nil {
-		_ = n.server.Close() // handlers that still run find out
+		_ = n.server.Close() // Running handlers see their connections close.
 	}
 	if n.clusterManager != nil {
 		n.clusterManager.waitUntilStopped(ctx)
@@ -108,8 +109,8 @@ func (n *Node) closeResources(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// closeWAL closes the journal when no replica may write any more. When ctx ends it waits no
-// longer: a write may hang.
+// closeWAL closes the write-ahead log once all replicas have stopped. It stops waiting when ctx ends, because a
+// write may hang.
 func (n *Node) closeWAL(ctx context.Context) error {
 	closed := make(chan error, 1)
 	go func() {
@@ -122,6 +123,6 @@ func (n *Node) closeWAL(ctx context.Context) error {
 	case err := <-closed:
 		return err
 	case <-ctx.Done():
-		return nil // a replica has said why
+		return nil // replica.close has already reported the timeout.
 	}
 }

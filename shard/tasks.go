@@ -5,9 +5,9 @@ import (
 	"sync"
 )
 
-// taskGroup are goroutines that end together.
+// taskGroup is a set of goroutines that are stopped together.
 type taskGroup struct {
-	ctx     context.Context // ends when they must
+	ctx     context.Context // Canceled by stop.
 	stop    context.CancelFunc
 	running sync.WaitGroup
 }
@@ -18,7 +18,7 @@ func newTaskGroup() *taskGroup {
 	return t
 }
 
-// run runs f, which must return soon after its context has ended.
+// run starts f in a goroutine. f must return soon after its context is canceled.
 func (t *taskGroup) run(f func(ctx context.Context)) {
 	t.running.Go(func() { f(t.ctx) })
 }

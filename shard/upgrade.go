@@ -12,23 +12,25 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// Nodes of two versions work together, because all write the format that the cluster uses (package
-// format). It changes to a newer one when somebody asks for it (clusterconfig.Upgrade), or else by itself when
-// all nodes have known that for a day. Until then each of them can go back to its old version.
+// Nodes of two versions can work together because all of them write the cluster's current format (package format).
+// The cluster switches to a newer format on request (clusterconfig.Upgrade), or automatically once all nodes have
+// supported it for a day. The time until the switch is the rollback window, in which any node can be downgraded.
 
-// autoUpgradeDelay is how long there is a way back if nobody gives it up.
+// autoUpgradeDelay is the length of the rollback window, unless an operator upgrades the format earlier.
 const autoUpgradeDelay = 24 * time.Hour
 
-// rollbackWindow knows when the cluster uses the newest format by itself. Each node keeps that in memory and takes over
-// from the others what it has missed: only when all are down at once the day begins anew.
+// rollbackWindow tracks when the cluster switches to the newest format automatically. The deadline is kept only in
+// memory, and a restarted node copies it from the other nodes. The window therefore starts again only if all nodes
+// are down at the same time.
 type rollbackWindow struct {
-	newestFormat format.Version // that this node knows
+	newestFormat format.Version // The newest format that this node supports.
 
 	mu     sync.Mutex
-	endsAt time.Time // zero: not all nodes are known to know the same
+	endsAt time.Time // Zero until all nodes are known to support the same newest format.
 }
 
-// update takes what the other nodes say. silent: one did not answer. That may be a restart, so what is known stays.
+// update starts, resets or shortens the window based on the statuses of the other nodes. someMissing means that a
+// node did not respond. That node may only be restarting, so a running window continues.
 func (w *rollbackWindow) update(others []shardrpc.Status, someMissing bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -47,17 +49,19 @@ func (w *rollbackWindow) update(others []shardrpc.Status, someMissing bool) {
 	}
 }
 
-// deadline is when the way back ends; zero: not all nodes are known to know the same.
+// deadline returns when the window ends, or the zero time if it has not started.
 func (w *rollbackWindow) deadline() time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.endsAt
 }
 
-// rollbackWindowExpired is what is left of a way back that is over. Zero says that it has not begun.
+// rollbackWindowExpired is the remaining time that is reported after the window has ended. Zero cannot be used,
+// because it means that the window has not started.
 const rollbackWindowExpired allocator.Millis = 1
 
-// rollbackTimeLeft is how much longer there is a way back, as shardrpc.Status tells it.
+// rollbackTimeLeft returns the remaining time of the rollback window for shardrpc.Status. It returns 0 if no
+// upgrade is pending or the window has not started.
 func (m *clusterManager) rollbackTimeLeft() allocator.Millis {
 	c, ends := m.Cluster(), m.rollbackWindow.deadline()
 	if c == nil || c.Format >= m.newestFormat || ends.IsZero() {
@@ -66,7 +70,8 @@ func (m *clusterManager) rollbackTimeLeft() allocator.Millis {
 	return max(allocator.Millis(time.Until(ends).Milliseconds()), rollbackWindowExpired)
 }
 
-// upgradeIfDue changes the cluster to the newest format when there has been a way back for long enough.
+// upgradeIfDue switches the cluster to the newest format once the rollback window has ended. It acts only on the
+// leader of shard 0.
 func (m *clusterManager) upgradeIfDue(ctx context.Context) {
 	r := m.replicas.get(0)
 	if m.rollbackTimeLeft() != rollbackWindowExpired || r == nil || !r.isReadyLeader() || m.commonFormat(ctx, m.Cluster()) < m.newestFormat {
@@ -77,7 +82,7 @@ func (m *clusterManager) upgradeIfDue(ctx context.Context) {
 	}
 }
 
-// commonFormat is the newest format that all nodes of the cluster know; 0 if one does not answer.
+// commonFormat returns the newest format that all members of c support, or 0 if a member does not respond.
 func (m *clusterManager) commonFormat(ctx context.Context, c *clusterconfig.Cluster) format.Version {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()

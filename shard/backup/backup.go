@@ -1,9 +1,10 @@
-// Package backup brings what a whole cluster has into one file, and back.
+// Package backup writes the state of a whole cluster to one file, and restores such a file into an empty cluster.
 //
-// A node that is asked for a backup has the leaders of all shards freeze states that fit together
-// (cut.go), and for a restore has them take those states (restore.go). It talks with them by exchanges
-// (exchange.go); serve.go is the other side. From the data directories of a cluster that can't run any more
-// recover.go makes a backup.
+// The node that receives the request acts as the coordinator. For a backup, it has the leaders of all shards freeze
+// mutually consistent states (cut.go). For a restore, it has them load the states from the file (restore.go). The
+// coordinator talks to each node in a session (session.go), and server.go implements the other end.
+//
+// recover.go builds a backup offline, from the data directories of a cluster that has lost its quorum.
 package backup
 
 import (
@@ -20,15 +21,14 @@ import (
 	"stockade/shard/transport/peernet"
 )
 
-// Backups makes backups of the cluster and restores them, and takes part in those that other nodes
-// make.
+// Service coordinates backups and restores, and takes part in those that other nodes coordinate.
 type Backups struct {
 	cfg            Config
 	server         server
-	lastBackupTime prometheus.Gauge // when this node has last written a backup
+	lastBackupTime prometheus.Gauge // The time of the last backup through this node.
 }
 
-// New begins to take part.
+// New returns a Service and registers its handler for backup streams from other nodes.
 func New(cfg Config) *Backups {
 	s := &Backups{cfg: cfg, lastBackupTime: prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "stockade_backup_timestamp_seconds",
@@ -45,13 +45,14 @@ func New(cfg Config) *Backups {
 	return s
 }
 
-// OnSecret has renew called when the secret has changed that keys, buyers and ids are hashed with
-// (Cluster.Secret). It returns when no request is in flight any more that was hashed with another.
+// OnSecretChange sets the function that a restore calls after it has changed the cluster's hash secret
+// (clusterconfig.Cluster.Secret). The function must return only when no request that was hashed with the old secret
+// is in flight.
 func (s *Backups) OnSecret(callback func(context.Context) error) {
 	s.server.onSecretChange.Store(&callback)
 }
 
-// connect opens an exchange with a node.
+// connect opens a session with a node for a shard. It uses an in-memory pipe if the node is this one.
 func (s *Backups) connect(ctx context.Context, id shardrpc.NodeID, shard allocator.ShardID) (*session, error) {
 	if id == s.cfg.Node {
 		local, remote := net.Pipe()
@@ -73,8 +74,8 @@ func (s *Backups) connect(ctx context.Context, id shardrpc.NodeID, shard allocat
 	return newSession(c), nil
 }
 
-// openLeaderSession opens an exchange with the leader of a shard by a question, which it repeats
-// until a leader answers or ctx ends. The error is an *shardrpc.UnavailableError.
+// openLeaderSession opens a session with the leader of a shard and sends req as its first request. It retries until
+// a leader responds, ctx ends or leaderTimeout passes. Any error is a *shardrpc.UnavailableError.
 func (s *Backups) openLeaderSession(ctx context.Context, shard allocator.ShardID, req request) (*session, response, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
@@ -91,11 +92,13 @@ func (s *Backups) openLeaderSession(ctx context.Context, shard allocator.ShardID
 				}
 				_ = sess.Close()
 			}
-			if reason = resp.Reason; err != nil {
+			reason = resp.Reason
+			if err != nil {
 				reason = shardrpc.ReasonUnreachable
 				s.cfg.Log.Debug("cannot reach shard leader", "shard", int(shard), "leader", string(id), "error", err)
 			}
-			if directory.Forget(shard, id); resp.Leader != "" {
+			directory.Forget(shard, id)
+			if resp.Leader != "" {
 				directory.Learn(shard, resp.Leader)
 			}
 		}

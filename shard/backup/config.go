@@ -14,21 +14,22 @@ import (
 	"stockade/shard/transport/peernet"
 )
 
-// Config is what Backups are made from.
+// Config configures a Service.
 type Config struct {
-	Node      shardrpc.NodeID // this one
+	Node      shardrpc.NodeID // The ID of this node.
 	DataDir   string
-	Version   string // of the program
+	Version   string // The Stockade version, for the backup header.
 	Clock     raftfsm.Clock
 	Directory *shardrpc.Directory
-	Streams   *peernet.Endpoint // to the other nodes; New handles those for backups
+	Streams   *peernet.Endpoint // The connections to the other nodes.
 
 	Cluster func() *clusterconfig.Cluster
-	Change  func(context.Context, clusterconfig.Change) (*clusterconfig.Cluster, error) // where shard 0 is led
+	// ChangeCluster changes the cluster configuration. It works only on the leader of shard 0.
+	Change  func(context.Context, clusterconfig.Change) (*clusterconfig.Cluster, error)
 	Adopt   func(*clusterconfig.Cluster) error
-	Replica func(allocator.ShardID) *Replica // nil: there is none here
+	Replica func(allocator.ShardID) *Replica // Returns nil if the shard has no local replica.
 
-	Metrics prometheus.Registerer // may be nil
+	Metrics prometheus.Registerer // May be nil.
 	Log     *slog.Logger
 }
 
@@ -36,8 +37,8 @@ type Config struct {
 type Replica struct {
 	Group *raftgroup.Group
 	FSM   *raftfsm.FSM
-	Now   func() allocator.Millis // log time; 0: unknown
-	// Serves is why the replica may not answer for its shard, and who else to ask; ReasonNone: it may. A strong answer
-	// includes everything that was answered before.
+	Now   func() allocator.Millis // Returns the log time, or 0 if it is unknown.
+	// CheckServing returns ReasonNone if the replica may serve a read. Otherwise, it returns the reason and the
+	// current leader, if known. If strong is true, it waits until a read is linearizable.
 	Serves func(ctx context.Context, strong bool) (shardrpc.Reason, shardrpc.NodeID)
 }

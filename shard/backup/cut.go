@@ -15,21 +15,20 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// A backup is one state of the whole cluster, taken while it sells. The leader of each shard freezes
-// its state, which takes microseconds, and tells what it has exchanged with the other shards. States
-// that are too old beside the others (allocator.Behind) are frozen anew, until all fit together. Then
-// one after the other is sent. A state includes all that its shard answered before the backup began.
+// A backup is a consistent cut of the whole cluster, taken without stopping sales. The leader of each shard freezes
+// its state, which takes microseconds, and reports its transfer vector. States that lag behind the others
+// (allocator.Behind) are frozen again until all vectors are consistent. The leaders then send their states one at a
+// time. Each state includes every write that its shard acknowledged before the backup started.
 
-// cutTimeout bounds the time until the states fit together. Transfers take milliseconds, and so does a
-// round: a few are enough.
+// cutTimeout limits the search for a consistent cut. A transfer and a round of freezing both take milliseconds, so
+// a few rounds normally suffice.
 const cutTimeout = 30 * time.Second
 
-// errCutTimeout: see cutTimeout.
+// errCutTimeout means that no consistent cut was found within cutTimeout.
 var errCutTimeout = errors.New("cannot capture a consistent state because the shards are transferring stock too quickly: try again")
 
-// Backup writes a backup of the cluster. After an error what was written is no backup, and is refused
-// as one. An *shardrpc.UnavailableError says that a shard could not be used, and comes before anything
-// is written.
+// Backup writes a backup of the cluster to w. After an error, the output is incomplete and a restore rejects it. A
+// *shardrpc.UnavailableError means that a shard was unavailable, and is returned before anything is written.
 func (s *Backups) Backup(ctx context.Context, w io.Writer) error {
 	taken := s.cfg.Clock.Wall().UTC()
 	cut, err := s.freezeCut(ctx)
@@ -42,8 +41,16 @@ func (s *Backups) Backup(ctx context.Context, w io.Writer) error {
 	cluster := s.cfg.Cluster()
 	secret := cluster.Secret()
 	file, err := raftfsm.NewBackupWriter(w, raftfsm.BackupHeader{
-		Format: cluster.Format, Number: rand.Uint64()>>1 + 1, ClusterID: cluster.ID, Version: s.cfg.Version, Taken: taken,
-		RetentionMS: cluster.RetentionMS, HashSecret: secret[:], InUse: cluster.InUse, Split: cut.includesSplit(), Shards: cut.states(),
+		Format:      cluster.Format,
+		Number:      rand.Uint64()>>1 + 1,
+		ClusterID:   cluster.ID,
+		Version:     s.cfg.Version,
+		Taken:       taken,
+		RetentionMS: cluster.RetentionMS,
+		HashSecret:  secret[:],
+		InUse:       cluster.InUse,
+		Split:       cut.includesSplit(),
+		Shards:      cut.states(),
 	})
 	if err != nil {
 		return fmt.Errorf("start backup: %w", err)
@@ -56,7 +63,7 @@ func (s *Backups) Backup(ctx context.Context, w io.Writer) error {
 		if err != nil {
 			return fmt.Errorf("back up shard %d: %w", i, errors.Join(context.Cause(ctx), err))
 		}
-		_ = held.Close() // the leader lets its state go
+		_ = held.Close() // This makes the leader release its frozen state.
 	}
 	if err := file.Close(); err != nil {
 		return fmt.Errorf("finish backup: %w", err)
@@ -68,16 +75,18 @@ func (s *Backups) Backup(ctx context.Context, w io.Writer) error {
 	return nil
 }
 
-// frozenCut are the states that the leaders hold, by shard.
+// frozenCut describes the frozen states that the leaders hold, indexed by shard.
 type frozenCut []*frozenShard
 
+// frozenShard describes the frozen state of one shard. The leader keeps the state for as long as the session is
+// open.
 type frozenShard struct {
-	*session // nil: not yet
+	*session // nil until the state is frozen.
 	state    raftfsm.BackupOfOne
-	split    bool // the leader's node knows that the cluster was
+	split    bool // The leader's node knows that the cluster was split.
 }
 
-// close has all states let go.
+// close closes all sessions, which makes the leaders release their states.
 func (f frozenCut) close() {
 	for _, held := range f {
 		if held.session != nil {
@@ -94,12 +103,13 @@ func (f frozenCut) states() []raftfsm.BackupOfOne {
 	return all
 }
 
-// includesSplit reports whether any of the states may have reservations from after a split.
+// includesSplit reports whether any of the states may contain reservations from after a split.
 func (f frozenCut) includesSplit() bool {
 	return slices.ContainsFunc(f, func(held *frozenShard) bool { return held.split })
 }
 
-// freezeCut has the leaders freeze states that fit together.
+// freezeCut makes the leaders freeze mutually consistent states. The caller must close the result, even after an
+// error.
 func (s *Backups) freezeCut(ctx context.Context) (frozenCut, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, cutTimeout, errCutTimeout)
 	defer cancel()
@@ -130,19 +140,21 @@ func (s *Backups) freezeCut(ctx context.Context) (frozenCut, error) {
 	return all, nil
 }
 
-// freezeShard has a leader freeze its state, in place of the one that it holds.
+// freezeShard makes the leader of a shard freeze its current state, replacing the state in held, if any.
 func (s *Backups) freezeShard(ctx context.Context, shard allocator.ShardID, held *frozenShard) error {
 	if held.session != nil {
 		if resp, err := held.call(ctx, request{Ask: opFreeze}); err == nil {
 			held.state, held.split = resp.Frozen, resp.Split
 			return nil
 		}
-		_ = held.Close() // the leader is gone: ask the next one
+		_ = held.Close() // The leader is gone, so find the next one.
 		held.session = nil
 	}
 	sess, resp, err := s.openLeaderSession(ctx, shard, request{Ask: opFreeze})
 	if err == nil {
-		held.session, held.state, held.split = sess, resp.Frozen, resp.Split
+		held.session = sess
+		held.state = resp.Frozen
+		held.split = resp.Split
 	}
 	return err
 }

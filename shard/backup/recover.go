@@ -24,40 +24,40 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// A shard whose majority of replicas is lost for good elects no leader any more. What the data
-// directories of the other nodes still have can be written as a backup, and restored into a new
-// cluster. The directories are only read.
+// A shard that has permanently lost a quorum of its replicas cannot elect a leader. This file builds a backup from
+// the remaining data directories, which can then be restored into a new cluster. The directories are only read.
 //
-// A replica may lack the newest entries, and the shards not the same time of them. So that no unit
-// is there twice or missing, some shards may have to leave out their last entries as well.
+// A surviving replica may lack the newest entries, and different shards may end at different times. Some shards may
+// therefore have to omit their last entries too, so that no transferred unit is duplicated or lost.
 
-// Recovery is what data directories have of a cluster.
+// Recovery is the cluster state that Recover has reconstructed from data directories.
 type Recovery struct {
-	Cluster *clusterconfig.Cluster `json:"Cluster"` // the newest that one of them knows
+	Cluster *clusterconfig.Cluster `json:"Cluster"` // The newest configuration in any directory.
 	Shards  []RecoveredShard       `json:"Shards"`
-	Until   time.Time              `json:"Until"` // what happened later may be missing
+	Until   time.Time              `json:"Until"` // Writes after this time may be missing.
 }
 
-// RecoveredShard is what there is of one shard.
+// RecoveredShard describes the reconstructed state of one shard.
 type RecoveredShard struct {
-	Node     shardrpc.NodeID `json:"Node"`     // whose replica has the most
-	Replicas int             `json:"Replicas"` // how many were found
-	Index    uint64          `json:"Index"`    // the last entry
-	LeftOut  uint64          `json:"LeftOut"`  // later entries that don't fit to the other shards
-	Time     time.Time       `json:"Time"`     // log time at the last entry
-	fsm      *raftfsm.FSM
+	Node     shardrpc.NodeID `json:"Node"`     // The node with the most up-to-date replica.
+	Replicas int             `json:"Replicas"` // The number of replicas that were found.
+	Index    uint64          `json:"Index"`    // The index of the last included entry.
+	// OmittedEntries is the number of later entries that are inconsistent with the other shards.
+	LeftOut uint64    `json:"LeftOut"`
+	Time    time.Time `json:"Time"` // The log time of the last included entry.
+	fsm     *raftfsm.FSM
 }
 
-// offlineNode is the data directory of a node that does not run.
+// offlineNode is the opened data directory of a stopped node.
 type offlineNode struct {
 	clusterconfig.Found
 	dir           string
 	log           *wal.Reader
-	newestLogTime time.Time // log time of its newest entry
+	newestLogTime time.Time // The latest log time in any replayed replica.
 }
 
-// Majority reports whether the directories have more than half of the replicas of each shard. Then their
-// nodes can elect leaders, and nothing need be given up.
+// HasQuorum reports whether the directories contain a quorum of the replicas of every shard. If so, restarting
+// their nodes recovers the cluster without data loss.
 func (r *Recovery) Majority() bool {
 	for i, s := range r.Shards {
 		if 2*s.Replicas <= len(r.Cluster.Hosts[i]) {
@@ -67,13 +67,14 @@ func (r *Recovery) Majority() bool {
 	return true
 }
 
-// Recover reads what the data directories of nodes have. It fails if they are not enough.
+// Recover reconstructs the cluster state from the data directories of stopped nodes. It fails if a shard has no
+// usable replica, or if the shards have no consistent cut.
 func Recover(dirs []string) (*Recovery, error) {
 	r := new(Recovery)
 	var all []*offlineNode
 	defer func() {
 		for _, s := range all {
-			_ = s.log.Close() // it was only read
+			_ = s.log.Close() // The log was only read.
 		}
 	}()
 	for _, dir := range dirs {
@@ -83,7 +84,8 @@ func Recover(dirs []string) (*Recovery, error) {
 		}
 		all = append(all, s)
 		if first := slices.IndexFunc(all, func(o *offlineNode) bool { return o.Incarnation == s.Incarnation }); first < len(all)-1 {
-			return nil, fmt.Errorf("%s and %s both belong to node %s: specify only one of them", all[first].dir, dir, s.NodeID)
+			return nil, fmt.Errorf("%s and %s both belong to node %s: specify only one of them",
+				all[first].dir, dir, s.NodeID)
 		}
 		if r.Cluster != nil && r.Cluster.ID != s.Cluster.ID {
 			return nil, fmt.Errorf("%s and %s belong to different clusters", all[0].dir, dir)
@@ -95,7 +97,7 @@ func Recover(dirs []string) (*Recovery, error) {
 	return r, r.rebuildShards(all)
 }
 
-// openOfflineNode opens a data directory to read it.
+// openOfflineNode opens a data directory for reading. It fails if the node is still running.
 func openOfflineNode(dir string) (*offlineNode, error) {
 	found, ok, err := clusterconfig.Inspect(dir)
 	switch {
@@ -109,13 +111,15 @@ func openOfflineNode(dir string) (*offlineNode, error) {
 		return nil, err
 	}
 	if process != "" {
-		return nil, fmt.Errorf("node %s is still running with data directory %s (process %s): stop it first", found.NodeID, dir, process)
+		return nil, fmt.Errorf("node %s is still running with data directory %s (process %s): stop it first",
+			found.NodeID, dir, process)
 	}
 	log, err := wal.OpenReader(filepath.Join(dir, clusterconfig.JournalDir), found.Shards)
 	return &offlineNode{Found: found, dir: dir, log: log}, err
 }
 
-// rebuildShards brings the states of all shards to where they fit together.
+// rebuildShards replays each shard up to the newest cut at which all shards are consistent, and stores the results
+// in r.
 func (r *Recovery) rebuildShards(all []*offlineNode) error {
 	replayed := make([]*replayedReplica, r.Cluster.Shards)
 	vectors := make([][]allocator.Vector, len(replayed))
@@ -140,7 +144,9 @@ func (r *Recovery) rebuildShards(all []*offlineNode) error {
 			}
 			s.LeftOut, p = p.lastIndex-older.lastIndex, older
 		}
-		s.fsm, s.Index, s.Time = p.fsm, p.lastIndex, p.logTime()
+		s.fsm = p.fsm
+		s.Index = p.lastIndex
+		s.Time = p.logTime()
 		until := p.source.newestLogTime
 		if s.LeftOut > 0 {
 			until = s.Time
@@ -152,8 +158,9 @@ func (r *Recovery) rebuildShards(all []*offlineNode) error {
 	return nil
 }
 
-// replayBestReplica replays the replica of a shard that has the most, as an election would choose it, and counts
-// the replicas. One that is damaged is passed over if there is another.
+// replayBestReplica replays the most up-to-date replica of a shard, by the same rule as a Raft election. If that
+// replica is corrupt, it tries the next one. It also returns the number of replicas, without those that it found to
+// be corrupt.
 func (r *Recovery) replayBestReplica(all []*offlineNode, shard int) (best *replayedReplica, replicas int, err error) {
 	type candidate struct {
 		*offlineNode
@@ -179,26 +186,29 @@ func (r *Recovery) replayBestReplica(all []*offlineNode, shard int) (best *repla
 	return nil, 0, errors.Join(errs...)
 }
 
-// lastEntry is the last entry of a shard; the zero value: there is none.
+// lastEntry returns the index and term of a shard's last entry in the log or the latest snapshot. It returns the
+// zero value if the node has no entry.
 func (s *offlineNode) lastEntry(shard int) snapshots.Last {
 	held := s.log.Held[shard]
 	last := snapshots.Last{Index: held.Last, Term: held.LastTerm}
-	if found, _ := snapshots.Find(clusterconfig.ReplicaDir(s.dir, shard)); len(found) > 0 && found[0].Index > last.Index { // replay has its errors
+	found, _ := snapshots.Find(clusterconfig.ReplicaDir(s.dir, shard)) // loadSnapshot reports the error.
+	if len(found) > 0 && found[0].Index > last.Index {
 		last = found[0].Last
 	}
 	return last
 }
 
-// replayedReplica is the state of a replica, made anew from its snapshot and its log.
+// replayedReplica is the state of a replica, rebuilt from its snapshot and log.
 type replayedReplica struct {
-	source        *offlineNode
-	fsm           *raftfsm.FSM
-	lastIndex     uint64             // the last entry
-	vectorIndexes []uint64           // those that changed what was exchanged with other shards, and the first
-	vectors       []allocator.Vector // what was exchanged, from each of these on
+	source    *offlineNode
+	fsm       *raftfsm.FSM
+	lastIndex uint64 // The index of the last applied entry.
+	// The starting index, and each index at which the transfer vector changed.
+	vectorIndexes []uint64
+	vectors       []allocator.Vector // The transfer vector at each of those indexes.
 }
 
-// replayReplica applies what a replica has up to an entry.
+// replayReplica loads the latest snapshot of a replica, and applies its log entries up to the index until.
 func (r *Recovery) replayReplica(from *offlineNode, shard int, until uint64) (*replayedReplica, error) {
 	p := &replayedReplica{source: from}
 	var failed error
@@ -222,7 +232,8 @@ func (r *Recovery) replayReplica(from *offlineNode, shard int, until uint64) (*r
 		if err := from.log.Entry(shard, index, &entry); err != nil {
 			return nil, fmt.Errorf("%s: entry %d of shard %d: %w", from.dir, index, shard, err)
 		}
-		if p.fsm.Apply(&entry); failed != nil {
+		p.fsm.Apply(&entry)
+		if failed != nil {
 			return nil, fmt.Errorf("%s: %w", from.dir, failed)
 		}
 		p.lastIndex = index
@@ -235,7 +246,8 @@ func (r *Recovery) replayReplica(from *offlineNode, shard int, until uint64) (*r
 	return p, nil
 }
 
-// loadSnapshot brings in the newest snapshot, and gives the entries of the log that follow it.
+// loadSnapshot restores the latest snapshot, if there is one. It returns the inclusive range of the log entries to
+// apply after it.
 func (p *replayedReplica) loadSnapshot(shard int) (first, end uint64, err error) {
 	dir, held := clusterconfig.ReplicaDir(p.source.dir, shard), p.source.log.Held[shard]
 	found, err := snapshots.Find(dir)
@@ -264,33 +276,41 @@ func (p *replayedReplica) loadSnapshot(shard int) (first, end uint64, err error)
 	if held.First > 0 && held.First <= newest.Index && newest.Index <= held.Last {
 		var same raft.Log
 		if err := p.source.log.Entry(shard, newest.Index, &same); err != nil || same.Term != newest.Term {
-			return 1, 0, err // these entries were never committed
+			return 1, 0, err // The log conflicts with the snapshot, so it was never committed.
 		}
 	}
 	return max(held.First, newest.Index+1), held.Last, nil
 }
 
-// recordVector keeps what was exchanged with other shards, if that has changed.
+// recordVector appends the current transfer vector to p.vectors if it has changed.
 func (p *replayedReplica) recordVector() {
 	var v allocator.Vector
 	p.fsm.Read(func(s *ledger.State) { v = s.Vector() })
 	if n := len(p.vectors); n == 0 || !v.Equal(&p.vectors[n-1]) {
-		p.vectorIndexes, p.vectors = append(p.vectorIndexes, p.lastIndex), append(p.vectors, v)
+		p.vectorIndexes = append(p.vectorIndexes, p.lastIndex)
+		p.vectors = append(p.vectors, v)
 	}
 }
 
-// logTime is the log time of the state.
+// logTime returns the log time of the replayed state.
 func (p *replayedReplica) logTime() (now time.Time) {
 	p.fsm.Read(func(s *ledger.State) { now = time.UnixMilli(int64(s.Now())).UTC() })
 	return now
 }
 
-// Backup writes what was found as a backup. version is that of the program.
+// WriteBackup writes the recovered state to w as a backup. version is the Stockade version for the header.
 func (r *Recovery) Backup(w io.Writer, version string) error {
 	secret := r.Cluster.Secret()
 	h := raftfsm.BackupHeader{
-		Format: r.Cluster.Format, Number: rand.Uint64()>>1 + 1, ClusterID: r.Cluster.ID, Version: version, Taken: r.Until,
-		RetentionMS: r.Cluster.RetentionMS, HashSecret: secret[:], InUse: r.Cluster.InUse, Split: r.Cluster.Split,
+		Format:      r.Cluster.Format,
+		Number:      rand.Uint64()>>1 + 1,
+		ClusterID:   r.Cluster.ID,
+		Version:     version,
+		Taken:       r.Until,
+		RetentionMS: r.Cluster.RetentionMS,
+		HashSecret:  secret[:],
+		InUse:       r.Cluster.InUse,
+		Split:       r.Cluster.Split,
 	}
 	for _, s := range r.Shards {
 		s.fsm.Read(func(state *ledger.State) {
@@ -304,7 +324,8 @@ func (r *Recovery) Backup(w io.Writer, version string) error {
 	for _, s := range r.Shards {
 		header, view := s.fsm.Freeze()
 		reader, writer := io.Pipe()
-		go func() { _ = writer.CloseWithError(raftfsm.WriteCompressed(writer, header, view)) }() // until from is closed
+		// The goroutine exits at the latest when reader is closed.
+		go func() { _ = writer.CloseWithError(raftfsm.WriteCompressed(writer, header, view)) }()
 		if err := errors.Join(b.Shard(reader), reader.Close()); err != nil {
 			return err
 		}

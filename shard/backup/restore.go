@@ -15,28 +15,32 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// A restore brings a backup into an empty cluster. First the backup is verified to its end. Then all
-// shards are closed, and each takes its state through its own log (raftfsm.Restore). All nodes change
-// to the backup's hash secret, without which no key and no id would mean the same, and use as many shards
-// as it has stock in. Only then the shards open. When it fails in the middle they stay closed, and it can be repeated: what is loaded
-// stays loaded.
+// A restore loads a backup into an empty cluster, in these steps:
+//   - The coordinator verifies the whole backup, and closes all shards.
+//   - The cluster configuration takes over the backup's active shards and hash secret. Without the secret,
+//     idempotency keys and IDs would no longer match.
+//   - Each shard loads its state through its own Raft log (raftfsm.Restore).
+//   - All nodes adopt the new configuration, and only then are the shards opened.
+//
+// If a restore fails midway, the shards stay closed and the restore can be repeated. Loaded shards are not loaded
+// again.
 
-// reopenTimeout bounds the last steps. They don't end with the client: some shards would sell and others
-// not.
+// reopenTimeout limits the final steps of a restore. They continue if the client disconnects, because otherwise
+// only some of the shards would be open.
 const reopenTimeout = time.Minute
 
-// Errors of Restore, beside raftfsm.ErrBackupDamaged and *shardrpc.UnavailableError. In all these
-// cases nothing was changed.
+// Restore returns these errors, raftfsm.ErrBackupDamaged and *shardrpc.UnavailableError before it loads any data.
 var (
-	// ErrClusterInUse: a restore would lose what there is.
+	// ErrClusterNotEmpty means that the restore would overwrite existing data.
 	ErrClusterInUse = errors.New("the cluster already contains stock or reservations: restore into a new, empty cluster")
-	// ErrOtherSettings: what can't be changed any more differs.
+	// ErrSettingsMismatch means that the cluster's fixed settings or its format do not fit the backup.
 	ErrOtherSettings = errors.New("the backup is from a cluster with different settings")
-	// ErrNodeMissing: each must learn how to hash keys before it sells again.
+	// ErrNodeMissing means that a node is unreachable. Every node must adopt the backup's hash secret before sales
+	// resume.
 	ErrNodeMissing = errors.New("a restore requires all nodes to be running")
 )
 
-// HalfRestoredError says that the shards are closed because a restore has failed.
+// IncompleteRestoreError means that a restore failed midway and left the shards closed.
 type HalfRestoredError struct{ Err error }
 
 // Error implements error.
@@ -44,25 +48,27 @@ func (e *HalfRestoredError) Error() string {
 	return fmt.Sprintf("the restore is incomplete, and sales are unavailable until it succeeds; run the restore again: %v", e.Err)
 }
 
-// Unwrap gives the reason.
+// Unwrap returns the error that interrupted the restore.
 func (e *HalfRestoredError) Unwrap() error { return e.Err }
 
-// Restored is what a restore has brought.
+// RestoreResult describes a completed restore.
 type Restored struct {
 	raftfsm.BackupHeader
 	raftfsm.BackupTotals
-	At time.Time // when the cluster began to sell again; what happened since Taken is missing
+	At time.Time // When sales resumed. Writes made after Taken are lost.
 }
 
-// Restore brings a backup into the cluster, which must be empty, with all its nodes up.
+// Restore loads a backup into the cluster. The cluster must be empty, and all its nodes must be running.
 func (s *Backups) Restore(ctx context.Context, backup io.Reader) (Restored, error) {
 	file, err := s.spoolToTempFile(backup)
 	if err != nil {
 		return Restored{}, err
 	}
-	defer func() { _ = errors.Join(file.Close(), os.Remove(file.Name())) }() // where it still has its name
+	// Remove is needed on Windows, where the file still has a name.
+	defer func() { _ = errors.Join(file.Close(), os.Remove(file.Name())) }()
 	var result Restored
-	if result.BackupHeader, result.BackupTotals, err = raftfsm.VerifyBackup(file, nil); err != nil {
+	result.BackupHeader, result.BackupTotals, err = raftfsm.VerifyBackup(file, nil)
+	if err != nil {
 		return result, err
 	}
 	switch cluster := s.cfg.Cluster(); {
@@ -70,7 +76,8 @@ func (s *Backups) Restore(ctx context.Context, backup io.Reader) (Restored, erro
 		return result, fmt.Errorf("%w: start a new cluster with --shards %d --retention %v",
 			ErrOtherSettings, len(result.Shards), time.Duration(result.RetentionMS)*time.Millisecond)
 	case result.Format > cluster.Format:
-		return result, fmt.Errorf("%w: the backup has format %d, but the cluster uses format %d until its upgrade is finalized: run stockade cluster upgrade", ErrOtherSettings, result.Format, cluster.Format)
+		return result, fmt.Errorf("%w: the backup has format %d, but the cluster uses format %d until its upgrade is finalized: run stockade cluster upgrade",
+			ErrOtherSettings, result.Format, cluster.Format)
 	}
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return result, err
@@ -81,12 +88,14 @@ func (s *Backups) Restore(ctx context.Context, backup io.Reader) (Restored, erro
 		return result, err
 	}
 	result.At = s.cfg.Clock.Wall().UTC()
-	s.cfg.Log.Warn("backup restored", "of_cluster", result.ClusterID, "taken", result.Taken, "skus", result.SKUs, "reservations", result.Reservations)
+	s.cfg.Log.Warn("backup restored",
+		"of_cluster", result.ClusterID, "taken", result.Taken, "skus", result.SKUs, "reservations", result.Reservations)
 	return result, nil
 }
 
-// spoolToTempFile keeps a backup in a file without a name, which is gone with the process. Windows keeps the name of
-// an open file.
+// spoolToTempFile copies a backup to a temporary file in the data directory. It unlinks the file immediately, so
+// that a crash leaves nothing behind. On Windows, that fails for an open file, so the caller must remove the file
+// too.
 func (s *Backups) spoolToTempFile(backup io.Reader) (*os.File, error) {
 	file, err := os.CreateTemp(s.cfg.DataDir, "restore-*")
 	if err != nil {
@@ -104,12 +113,12 @@ func (s *Backups) spoolToTempFile(backup io.Reader) (*os.File, error) {
 	return file, nil
 }
 
-// restoreRun is one under way.
+// restoreRun is the coordinator's state during one restore.
 type restoreRun struct {
 	service *Backups
-	ctx     context.Context // of the client
+	ctx     context.Context // The context of the client's request.
 	header  *raftfsm.BackupHeader
-	leaders []*session // by shard
+	leaders []*session // Indexed by shard.
 	nodes   map[shardrpc.NodeID]*session
 }
 
@@ -126,7 +135,7 @@ func (r *restoreRun) run(file io.Reader) error {
 	}
 	switch chooseRestorePlan(states) {
 	case planReject:
-		// An earlier restore may have closed some shards before it met one that is not empty.
+		// An earlier attempt may have closed some shards before it found one that is not empty, so reopen them.
 		return errors.Join(ErrClusterInUse, r.reopenShards(states))
 	case planFinishOpening:
 		return r.reopenShards(states)
@@ -137,14 +146,16 @@ func (r *restoreRun) run(file io.Reader) error {
 	return nil
 }
 
-// openSessions connects to the leaders and to all nodes, and asks how far an earlier restore is.
+// openSessions connects to all leaders and all nodes. It returns the restore state of each shard, which shows how
+// far an earlier attempt got.
 func (r *restoreRun) openSessions() (states []raftfsm.RestoreState, err error) {
 	for shard := range r.header.Shards {
 		sess, resp, err := r.service.openLeaderSession(r.ctx, allocator.ShardID(shard), request{Ask: opRestoreState})
 		if err != nil {
 			return nil, err
 		}
-		r.leaders, states = append(r.leaders, sess), append(states, resp.Restore)
+		r.leaders = append(r.leaders, sess)
+		states = append(states, resp.Restore)
 	}
 	r.nodes = make(map[shardrpc.NodeID]*session)
 	for _, m := range r.service.cfg.Cluster().Members {
@@ -157,19 +168,20 @@ func (r *restoreRun) openSessions() (states []raftfsm.RestoreState, err error) {
 	return states, nil
 }
 
-// restorePlan is what to do about what the shards have.
+// restorePlan is the action that a restore takes, depending on the current state of the shards.
 type restorePlan uint8
 
 const (
-	planLoad          restorePlan = iota // nothing would be lost
-	planReject                           // something would
-	planFinishOpening                    // a restore has ended while it opened the shards: open the rest
+	planLoad          restorePlan = iota // No data would be lost, so load the backup.
+	planReject                           // The cluster has data, so reject the restore.
+	planFinishOpening                    // An earlier restore opened only some shards, so open the rest.
 )
 
-// chooseRestorePlan decides. A shard opens only when all are loaded, so one that is open and not empty beside
-// one that is loaded and closed came from the same restore.
+// chooseRestorePlan returns the plan for shards in the given states. A restore opens a shard only after all shards
+// are loaded. So if all closed shards are loaded, the data in an open shard must come from the same restore.
 func chooseRestorePlan(states []raftfsm.RestoreState) restorePlan {
-	hasData, loaded, closed := false, 0, 0
+	var hasData bool
+	var loaded, closed int
 	for _, s := range states {
 		if s.Number == 0 {
 			hasData = hasData || !s.Empty
@@ -189,14 +201,16 @@ func chooseRestorePlan(states []raftfsm.RestoreState) restorePlan {
 	return planReject
 }
 
-// loadAllShards closes all shards, has them take their states, and opens them.
+// loadAllShards closes all shards, loads their states from the backup, switches all nodes to the backup's hash
+// secret, and opens the shards.
 func (r *restoreRun) loadAllShards(file io.Reader) error {
 	for shard := range r.leaders {
 		if _, err := r.callLeader(r.ctx, shard, request{Ask: opCloseShard, Number: r.header.Number}); err != nil {
 			return err
 		}
 	}
-	changed, err := r.callLeader(r.ctx, 0, request{Ask: opSetSecret, Secret: r.header.HashSecret, InUse: r.header.Used(), Split: r.header.Split})
+	setSecret := request{Ask: opSetSecret, Secret: r.header.HashSecret, InUse: r.header.Used(), Split: r.header.Split}
+	changed, err := r.callLeader(r.ctx, 0, setSecret)
 	if err != nil {
 		return err
 	}
@@ -220,7 +234,7 @@ func (r *restoreRun) loadAllShards(file io.Reader) error {
 	return r.openShards(ctx, func(int) uint64 { return r.header.Number })
 }
 
-// loadShard sends a shard its state.
+// loadShard streams a snapshot to the leader of a shard, and waits until the shard has loaded it.
 func (r *restoreRun) loadShard(shard int, snapshot io.Reader) error {
 	sess := r.leaders[shard]
 	stop := context.AfterFunc(r.ctx, func() { _ = sess.Close() })
@@ -253,7 +267,8 @@ func (r *restoreRun) reopenShards(states []raftfsm.RestoreState) error {
 	return r.openShards(ctx, func(shard int) uint64 { return states[shard].Number })
 }
 
-// openShards opens shards by the number of the restore that has closed them; 0: none has.
+// openShards opens the closed shards. number returns the ID of the restore that closed a shard, or 0 if the shard
+// is open.
 func (r *restoreRun) openShards(ctx context.Context, number func(shard int) uint64) error {
 	for shard := range r.leaders {
 		if n := number(shard); n != 0 {
@@ -265,8 +280,8 @@ func (r *restoreRun) openShards(ctx context.Context, number func(shard int) uint
 	return nil
 }
 
-// callLeader has a leader do a step. When the leader is gone the next one is asked: each step may be done
-// twice.
+// callLeader sends a request to the leader of a shard. If the session fails, it sends the request to the current
+// leader again, which is safe because every step is idempotent.
 func (r *restoreRun) callLeader(ctx context.Context, shard int, req request) (response, error) {
 	resp, err := r.leaders[shard].call(ctx, req)
 	if err != nil {

@@ -16,18 +16,18 @@ import (
 )
 
 const (
-	// leaderTimeout is how long the leader of a shard is looked for, or may take to be ready.
+	// leaderTimeout limits how long to search for the leader of a shard, and how long to wait for it to be ready.
 	leaderTimeout      = 10 * time.Second
 	leaderPollInterval = 20 * time.Millisecond
 )
 
-// server does what other nodes ask for, each on a connection of its own, to make a backup or to restore one.
+// server handles the sessions that the coordinator of a backup or restore opens with this node.
 type server struct {
 	cfg            *Config
-	onSecretChange atomic.Pointer[func(context.Context) error] // see Backups.OnSecret
+	onSecretChange atomic.Pointer[func(context.Context) error] // See Service.OnSecretChange.
 }
 
-// serve answers another node.
+// serve handles one session. The first request determines the kind of session.
 func (s *server) serve(c net.Conn, _ string, shard uint16) {
 	_ = c.SetDeadline(time.Now().Add(sessionTimeout))
 	sess := newSession(c)
@@ -47,7 +47,8 @@ func (s *server) serve(c net.Conn, _ string, shard uint16) {
 	}
 }
 
-// serveBackup freezes the state of a shard that is led here, as often as the other node asks, and sends it.
+// serveBackup freezes the state of a shard that this node leads, again for each further opFreeze request. It then
+// sends the last frozen state.
 func (s *server) serveBackup(sess *session, shard allocator.ShardID) error {
 	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderTimeout)
 	defer cancel()
@@ -82,7 +83,7 @@ func (s *server) serveBackup(sess *session, shard allocator.ShardID) error {
 	}
 }
 
-// serveRestore does what another node asks for to restore a shard that is led here.
+// serveRestore executes the restore requests of a session for a shard that this node leads, starting with req.
 func (s *server) serveRestore(sess *session, shard allocator.ShardID, req request) error {
 	r := s.cfg.Replica(shard)
 	if r == nil {
@@ -140,7 +141,7 @@ func (s *server) restoreStep(r *Replica, sess *session, req request) error {
 	return fmt.Errorf("unknown restore step %d", req.Ask)
 }
 
-// waitUntilServing returns when the shard that was opened here is served, or led by somebody else.
+// waitUntilServing waits until a reopened shard serves requests, or until this node is no longer its leader.
 func (s *server) waitUntilServing(r *Replica) error {
 	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderTimeout)
 	defer cancel()
@@ -159,7 +160,8 @@ func (s *server) waitUntilServing(r *Replica) error {
 	return nil
 }
 
-// rekey changes the cluster to the hash secret of a backup and to the shards that it uses, and gives its record.
+// rekey changes the cluster configuration to the hash secret and active shards of a backup. It returns the new
+// configuration, encoded.
 func (s *server) rekey(req request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderTimeout)
 	defer cancel()
@@ -173,8 +175,8 @@ func (s *server) rekey(req request) ([]byte, error) {
 	return c.Record(), nil
 }
 
-// serveAdoptCluster adopts the cluster with the hash secret of a backup. It answers when no request is in
-// flight here that was hashed with another.
+// serveAdoptCluster adopts the configuration that contains the backup's hash secret. It responds only when no
+// request that was hashed with the old secret is in flight on this node.
 func (s *server) serveAdoptCluster(sess *session, req request) error {
 	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), reopenTimeout)
 	defer cancel()

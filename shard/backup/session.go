@@ -13,9 +13,9 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// An exchange is what two nodes say to each other for a backup or a restore, on a connection of its
-// own: questions and answers in JSON, and snapshots. Both ends are in one process when a node asks
-// itself. What a node holds for the other ends with the connection.
+// session is a dedicated connection between the coordinator of a backup or restore and one node, which may be the
+// coordinator itself. It carries JSON requests and responses, and snapshots. The node releases any state that it
+// holds for the session when the connection closes.
 type session struct {
 	net.Conn
 	in  *bufio.Reader
@@ -23,50 +23,51 @@ type session struct {
 }
 
 const (
-	// sessionTimeout is how long a node keeps a state for a backup, or a connection for a restore. A
-	// partner that is gone is noticed within a minute: it is for one that hangs.
+	// sessionTimeout limits how long a node serves one session. It protects against a coordinator that hangs. A
+	// coordinator that has died is detected within a minute anyway.
 	sessionTimeout = time.Hour
-	// maxMessageBytes bounds a message: the largest has the transfer vectors of a shard.
+	// maxMessageBytes limits the size of a JSON message. The largest message contains the transfer vector of a
+	// shard.
 	maxMessageBytes = 1 << 20
 )
 
-// What an exchange can ask for.
+// op is the operation that a request asks for.
 type op uint8
 
 const (
-	opFreeze       op = iota + 1 // freeze the shard's state, anew if there is one
-	opSendSnapshot               // send the frozen state
-	opRestoreState               // tell how far a restore is in the shard
-	opCloseShard                 // the steps of raftfsm.Restore
+	opFreeze       op = iota + 1 // Freeze the shard's state, replacing any frozen state.
+	opSendSnapshot               // Send the frozen state.
+	opRestoreState               // Report the progress of a restore in the shard.
+	opCloseShard                 // This and the next two are the steps of raftfsm.Restore.
 	opLoadShard
 	opOpenShard
-	opSetSecret    // change the cluster to this hash secret and these shards; of the leader of shard 0
-	opAdoptCluster // go by this cluster from now on
+	opSetSecret    // Set the hash secret and active shards. Sent to the leader of shard 0.
+	opAdoptCluster // Adopt the cluster configuration in the request.
 )
 
-// request is what the node that asks says.
+// request is a message from the coordinator.
 type request struct {
 	Ask    op     `json:"Ask"`
-	Number uint64 `json:"Number,omitempty"` // of the restore
+	Number uint64 `json:"Number,omitempty"` // Identifies the restore.
 	Secret []byte `json:"Secret,omitempty"`
-	InUse  int    `json:"InUse,omitempty"` // with it, as the backup has them
+	InUse  int    `json:"InUse,omitempty"` // Secret, InUse and Split are for opSetSecret.
 	Split  bool   `json:"Split,omitempty"`
-	// Cluster is a record of formation.Cluster.
+	// Cluster is an encoded clusterconfig.Cluster, for opAdoptCluster.
 	Cluster []byte `json:"Cluster,omitempty"`
 }
 
-// response is the answer.
+// response is a node's response to a request.
 type response struct {
-	Reason  shardrpc.Reason      `json:"Reason"`          // not ReasonNone: the node does not lead the shard
-	Leader  shardrpc.NodeID      `json:"Leader"`          // who does, if that is known
-	Error   string               `json:"Error"`           // what went wrong
-	Frozen  raftfsm.BackupOfOne  `json:"Frozen"`          // after opFreeze
-	Split   bool                 `json:"Split,omitempty"` // the cluster was, as the node knows it
-	Restore raftfsm.RestoreState `json:"Restore"`         // after what concerns a restore
-	Cluster []byte               `json:"Cluster"`         // after opSetSecret
+	Reason  shardrpc.Reason      `json:"Reason"`          // Set if the node cannot serve as the shard's leader.
+	Leader  shardrpc.NodeID      `json:"Leader"`          // The current leader, if known.
+	Error   string               `json:"Error"`           // Set if the operation failed.
+	Frozen  raftfsm.BackupOfOne  `json:"Frozen"`          // For opFreeze.
+	Split   bool                 `json:"Split,omitempty"` // For opFreeze: the node knows that the cluster was split.
+	Restore raftfsm.RestoreState `json:"Restore"`         // For the operations of a restore.
+	Cluster []byte               `json:"Cluster"`         // For opSetSecret: the new configuration.
 }
 
-// combinedError is what went wrong: err if it is one, else what the other node says.
+// combinedError returns err if it is not nil, and otherwise the error in the response, if any.
 func (r response) combinedError(err error) error {
 	if err == nil && r.Error != "" {
 		return errors.New(r.Error)
@@ -78,7 +79,7 @@ func newSession(c net.Conn) *session {
 	return &session{c, bufio.NewReader(c), bufio.NewWriterSize(c, 64<<10)}
 }
 
-// send sends a message.
+// send writes v as a JSON message and flushes it.
 func (s *session) send(v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -94,7 +95,7 @@ func (s *session) send(v any) error {
 	return s.out.Flush()
 }
 
-// receive waits for a message.
+// receive reads the next JSON message into v.
 func (s *session) receive(v any) error {
 	r := raftfsm.NewBlockReader(s.in)
 	b, err := io.ReadAll(io.LimitReader(r, maxMessageBytes))
@@ -104,8 +105,7 @@ func (s *session) receive(v any) error {
 	return json.Unmarshal(b, v)
 }
 
-// call asks a question and waits for the answer, until ctx ends. After an error the exchange is of no
-// use any more.
+// call sends a request and waits for the response until ctx ends. After an error, the session is unusable.
 func (s *session) call(ctx context.Context, req request) (resp response, err error) {
 	stop := context.AfterFunc(ctx, func() { _ = s.Close() })
 	defer stop()

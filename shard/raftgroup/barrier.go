@@ -8,30 +8,29 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// acceptTimeout bounds how long Raft's main loop may take to accept a
-// request: one slow write.
+// acceptTimeout limits how long Raft's main loop may take to accept a request. It allows for one slow write.
 const acceptTimeout = time.Second
 
-// barrierBatcher lets all callers that wait for a barrier of a group at the same time share one.
+// barrierBatcher lets concurrent callers share one Raft barrier, and therefore one log entry.
 type barrierBatcher struct {
 	raft *raft.Raft
 
 	mu      sync.Mutex
-	next    *barrierRound // not yet begun; nil: nobody waits
-	running chan struct{} // closed when the rounds under way have ended; nil: none are
+	next    *barrierRound // The round that starts next, or nil if no caller waits for one.
+	running chan struct{} // Closed when run exits. It is nil while run is not active.
 	closed  bool
 }
 
-// barrierRound is one barrier with all who wait for it.
+// barrierRound is one Raft barrier, shared by all callers that wait for it.
 type barrierRound struct {
 	done chan struct{}
-	err  error // set before done is closed
+	err  error // Set before done is closed.
 }
 
 func newBarrierBatcher(r *raft.Raft) *barrierBatcher { return &barrierBatcher{raft: r} }
 
-// wait is Group.Barrier. One barrier is under way at a time; callers that come before the next one begins share
-// that.
+// wait implements Group.Barrier. Only one barrier is in flight at a time. Callers that arrive meanwhile share the
+// next one.
 func (b *barrierBatcher) wait(ctx context.Context) error {
 	round := b.joinNextRound()
 	if round == nil {
@@ -45,7 +44,7 @@ func (b *barrierBatcher) wait(ctx context.Context) error {
 	}
 }
 
-// joinNextRound gives the round that begins next; nil when the group is closed.
+// joinNextRound returns the round that starts next, and starts run if necessary. It returns nil after close.
 func (b *barrierBatcher) joinNextRound() *barrierRound {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -62,7 +61,7 @@ func (b *barrierBatcher) joinNextRound() *barrierRound {
 	return b.next
 }
 
-// run runs rounds until nobody waits.
+// run executes rounds until no caller is waiting.
 func (b *barrierBatcher) run() {
 	for round := b.takeNextRound(); round != nil; round = b.takeNextRound() {
 		round.err = b.raft.Barrier(acceptTimeout).Error()
@@ -70,7 +69,7 @@ func (b *barrierBatcher) run() {
 	}
 }
 
-// takeNextRound gives the round that begins now; without one the rounds are over.
+// takeNextRound removes and returns the waiting round. If there is none, it returns nil and marks run as finished.
 func (b *barrierBatcher) takeNextRound() *barrierRound {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -83,9 +82,8 @@ func (b *barrierBatcher) takeNextRound() *barrierRound {
 	return round
 }
 
-// close refuses new rounds and waits for those under way until ctx ends. It must
-// come before Raft's shutdown: a barrier that Raft leaves behind in a queue
-// never ends.
+// close rejects new callers, and waits for the pending rounds until ctx ends. It must be called before Raft shuts
+// down, because a barrier that is left in Raft's queue never completes.
 func (b *barrierBatcher) close(ctx context.Context) {
 	b.mu.Lock()
 	b.closed = true

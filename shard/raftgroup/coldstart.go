@@ -7,37 +7,43 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// When the nodes of a majority come back from old copies of their disks, nobody else may be there who knows
-// better, and they go on from an older state. Their next terms would be those that others have led in
-// before. Two entries with the same index and term would then differ, and Raft, which takes them for equal,
-// would mix the two histories when a node returns that has the other one. So a replica that has had no leader
-// for long, or since its start, only stands for election in a term that nobody can have reached by counting:
-// the seconds since 2020. That takes another attempt, once after a full stop.
+// If a quorum of nodes is restarted from stale copies of their disks, no running node may be able to detect it. The
+// group then continues from an older state, and would reuse terms that already had a leader. Two different entries
+// could get the same index and term. Raft assumes that such entries are equal, so it would mix the two logs when a
+// node with the original entries returns.
 //
-// So the node that returns has entries of older terms where the others have newer ones. It can't be elected
-// by them, and stops when it is to replace what was committed (journal.Log.DeleteRange).
+// To prevent this, a replica that has seen no leader since its start, or for a long time, performs a cold start. It
+// requests votes only in a term that counting cannot have reached: the number of seconds since 2020. This costs one
+// extra election round after a full restart.
+//
+// The entries of a returning node then have older terms than those of the other nodes. It cannot win an election,
+// and it stops when it is asked to overwrite committed entries (wal.Log.DeleteRange).
 
-// coldStartAfter is after how long without a leader a replica starts cold. Others may have been led meanwhile.
+// coldStartAfter is how long a replica must be without a leader before it performs a cold start. By then, the other
+// replicas may have had leaders that it does not know of.
 const coldStartAfter = time.Minute
 
+// termEpoch is the time from which a cold start counts the seconds to get a term.
 var termEpoch = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// coldStart raises the term of the first election after a time without a leader.
+// coldStart raises the term of the first election after a restart or a long time without a leader.
 type coldStart struct {
 	mu           sync.Mutex
-	leaderSeenAt time.Time // when there was a leader; zero: not since the start
-	termFloor    uint64    // the term that was passed; 0: there was none to pass
+	leaderSeenAt time.Time // When the group last had a leader. It is zero after a restart.
+	termFloor    uint64    // The term that an election must exceed. It is 0 until it is needed.
 }
 
-// recordLeaderContact notes that there is a leader.
+// recordLeaderContact records that the group has a leader, which ends a cold start.
 func (c *coldStart) recordLeaderContact() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.leaderSeenAt, c.termFloor = time.Now(), 0
+	c.leaderSeenAt = time.Now()
+	c.termFloor = 0
 }
 
-// interceptVoteRequest reports whether somebody may have led in the term of a request for a vote, which is to be sent to others.
-// Then it has answered: Raft stands again, in the term after that of the answer. wall is the time of day.
+// interceptVoteRequest reports whether an outgoing vote request must not be sent, because its term may have been
+// used before. In that case, it fills resp with a rejection in a higher term, which makes Raft start the next
+// election above that term. wall is the current wall-clock time.
 func (c *coldStart) interceptVoteRequest(req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse, wall time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,19 +13,21 @@ import (
 	"stockade/shard/transport/raftnet"
 )
 
-// Config is what a Group is made from.
+// Config configures a Group.
 type Config struct {
-	Shard   allocator.ShardID
-	Self    raft.ServerID // this replica; see formation.Member.Server
-	Dir     string        // of its snapshots
-	Formed  bool          // the group has begun before: if Dir is gone, the others fill the replica anew
+	Shard allocator.ShardID
+	Self  raft.ServerID // This replica's ID. See clusterconfig.Member.ServerID.
+	Dir   string        // The replica's directory, which holds its snapshots.
+	// Bootstrapped is true if the group existed before this start. If Dir is missing then, the replica is rebuilt
+	// from the other replicas.
+	Formed  bool
 	Journal *wal.Journal
 	Net     *raftnet.Net
-	Raft    raft.Config // how Raft works, but for names and the log
-	// Before gives what the other nodes knew when this one started; see remembered.go.
+	Raft    raft.Config // The group sets LocalID, Logger and NotifyCh itself.
+	// StartupStatuses returns the statuses that the other nodes reported when this node started. See peer_acks.go.
 	Before  func(context.Context) []shardrpc.Status
-	Wall    func() time.Time // the time of day
+	Wall    func() time.Time
 	Metrics *Metrics
-	Fatal   func(error) // ends the node
+	Fatal   func(error) // Stops the node.
 	Log     *slog.Logger
 }

@@ -9,22 +9,23 @@ import (
 )
 
 const (
-	// responsiveWindow is how recently a follower that answers has answered. Where only small
-	// packets get through, a large one blocks the connection until that is given up.
+	// responsiveWindow is how recently a follower must have responded to count as responsive. It is generous
+	// because, on a network that drops large packets, a large packet blocks the connection until that times out.
 	responsiveWindow = 4 * time.Second
-	// alarmInterval is the time between two alarms about a follower.
+	// alarmInterval is the minimum time between two alarms about the same follower.
 	alarmInterval = time.Minute
 )
 
-// followerTracker is what a leader's requests have told about the other replicas of its group.
+// followerTracker records what a leader has learned about its followers from their responses.
 type followerTracker struct {
 	mu   sync.Mutex
 	byID map[raft.ServerID]*follower
 }
 
+// follower is the leader's record of one other replica.
 type follower struct {
 	lastAck     ackPosition
-	respondedAt time.Time // when it last answered anything
+	respondedAt time.Time // When the follower last accepted a request.
 	installs    snapshotLoopDetector
 }
 
@@ -32,7 +33,7 @@ func newFollowerTracker() *followerTracker {
 	return &followerTracker{byID: make(map[raft.ServerID]*follower)}
 }
 
-// get gives what is known of a follower. f.mu is held.
+// get returns the record of a follower, and creates it if necessary. The caller must hold f.mu.
 func (f *followerTracker) get(id raft.ServerID) *follower {
 	if f.byID[id] == nil {
 		f.byID[id] = new(follower)
@@ -40,8 +41,9 @@ func (f *followerTracker) get(id raft.ServerID) *follower {
 	return f.byID[id]
 }
 
-// recordAck notes that a follower agreed to a request, and so has its last entry and all before
-// it; a heartbeat has none. What it had in an older term may have been cut since.
+// recordAck records that a follower accepted a request, and therefore has all entries up to ack. For a heartbeat,
+// ack.index is 0. An acknowledgment in a newer term wins even with a lower index, because the follower's log may
+// have been truncated.
 func (f *followerTracker) recordAck(id raft.ServerID, now time.Time, ack ackPosition) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -52,7 +54,7 @@ func (f *followerTracker) recordAck(id raft.ServerID, now time.Time, ack ackPosi
 	}
 }
 
-// progress is the last entry that a follower acknowledged, and when it last answered.
+// progress returns the last index that a follower acknowledged, and when it last responded.
 func (f *followerTracker) progress(id raft.ServerID) (index uint64, respondedAt time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -60,28 +62,27 @@ func (f *followerTracker) progress(id raft.ServerID) (index uint64, respondedAt 
 	return target.lastAck.index, target.respondedAt
 }
 
-// recordSnapshotInstall notes that a follower took a snapshot, and reports whether to sound the alarm.
+// recordSnapshotInstall records that a follower accepted a snapshot, and reports whether to raise an alarm.
 func (f *followerTracker) recordSnapshotInstall(id raft.ServerID, now time.Time) (alarm bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.get(id).installs.recordInstall(now)
 }
 
-// A follower that is sent this many snapshots within this time is alarmed on: it is slow, or
-// often cut off.
+// The leader raises an alarm if a follower needs snapshotAlarmCount snapshots within snapshotAlarmWindow. Such a
+// follower is too slow or often disconnected.
 const (
 	snapshotAlarmCount  = 3
 	snapshotAlarmWindow = 10 * time.Minute
 )
 
-// snapshotLoopDetector notes the snapshots that a follower was sent. The zero value has
-// seen none.
+// snapshotLoopDetector detects a follower that needs snapshots repeatedly. The zero value is ready to use.
 type snapshotLoopDetector struct {
-	recent    []time.Time // the last ones, snapshotAlarmCount at most
+	recent    []time.Time // The times of the last snapshotAlarmCount installs.
 	alarmedAt time.Time
 }
 
-// recordInstall notes an install, and reports whether somebody should know now.
+// recordInstall records a snapshot install, and reports whether to raise an alarm now.
 func (w *snapshotLoopDetector) recordInstall(now time.Time) bool {
 	w.recent = append(w.recent, now)
 	if extra := len(w.recent) - snapshotAlarmCount; extra > 0 {

@@ -1,15 +1,13 @@
-// Package raftgroup is a node's part in the Raft group of one shard: Raft, its log and snapshots, and its
-// messages. What the entries mean is the business of package raftfsm, and what follows from leading that of
-// the caller.
+// Package raftgroup runs one node's member of a shard's Raft group, with its log, snapshots and messages. Package
+// raftfsm interprets the log entries, and the caller performs the duties of a leader.
 //
-// hashicorp/raft has weak spots. What makes up for them stands between it and the other replicas:
-//
-//   - transport.go for what this replica sends, gate.go for what it is sent. Both ask history.go which
-//     entries are committed, applied or on the disk;
-//   - rebuild.go and remembered.go for a replica that lacks what it once had, coldstart.go for a group that
-//     had no leader for long;
-//   - commitnotice.go for followers that would learn of the last commit late;
-//   - watch.go for a leader that hangs, and for followers (followers.go) that do.
+// The package also works around weaknesses of hashicorp/raft:
+//   - transport.go checks outgoing RPCs, and rpc_filter.go checks incoming RPCs. Both ask log_tracker.go which
+//     entries are committed, applied or durable.
+//   - rebuild.go and peer_acks.go stop a replica from voting after it has lost acknowledged entries.
+//   - coldstart.go avoids reusing terms after a long time without a leader.
+//   - commitnotice.go informs followers of the last commit without delay.
+//   - watchdog.go and followers.go detect a stuck leader and stuck followers.
 package raftgroup
 
 import (
@@ -29,10 +27,10 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// A Group is used in this order: Open, Bootstrap, Start, Run, Stop, Shutdown. After Start its methods may be
-// called from any goroutine.
+// Group is the local member of one shard's Raft group. Call Open, Bootstrap, Start, Run, Stop and Shutdown in this
+// order. After Start, the methods are safe for concurrent use.
 type Group struct {
-	Raft *raft.Raft // set by Start
+	Raft *raft.Raft // Set by Start.
 
 	cfg             Config
 	logAdapter      *logAdapter
@@ -42,11 +40,12 @@ type Group struct {
 	transport       *transport
 	barriers        *barrierBatcher
 	leader          leaderTracker
-	hasState        bool        // something was on disk when it was opened
-	initialPosition ackPosition // what that was
+	hasState        bool        // Open found Raft state on disk.
+	initialPosition ackPosition // The term and last index that Open found.
 }
 
-// Open opens what this node has of a shard on disk. Nothing is changed when that is damaged.
+// Open opens the stored Raft state of a shard on this node. If the state is corrupt, it fails without modifying
+// anything.
 func Open(cfg Config) (g *Group, err error) {
 	g = &Group{cfg: cfg, logAdapter: newLogAdapter(cfg.Log), store: cfg.Journal.Log(int(cfg.Shard))}
 	return g, cfg.Journal.Try(g.open)
@@ -56,12 +55,18 @@ func (g *Group) open() (err error) {
 	if err := g.resetIfMovedAway(); err != nil {
 		return err
 	}
-	if g.snapshots, err = snapshots.Open(snapshots.Config{
-		Dir: g.cfg.Dir, Log: g.store, Logger: g.cfg.Log, Fatal: g.cfg.Fatal, Written: g.cfg.Metrics.snapshotObserver(g.cfg.Shard),
-	}); err != nil {
+	g.snapshots, err = snapshots.Open(snapshots.Config{
+		Dir:     g.cfg.Dir,
+		Log:     g.store,
+		Logger:  g.cfg.Log,
+		Fatal:   g.cfg.Fatal,
+		Written: g.cfg.Metrics.snapshotObserver(g.cfg.Shard),
+	})
+	if err != nil {
 		return err
 	}
-	if g.logTracker, err = newLogTracker(g.cfg.Self, g.store, g.snapshots, g.cfg.Fatal); err != nil {
+	g.logTracker, err = newLogTracker(g.cfg.Self, g.store, g.snapshots, g.cfg.Fatal)
+	if err != nil {
 		return err
 	}
 	g.store.Protect(g.cfg.Dir, g.logTracker.protectedIndexes)
@@ -71,8 +76,8 @@ func (g *Group) open() (err error) {
 	return err
 }
 
-// resetIfMovedAway empties the log of a replica whose directory is gone: somebody moved it away
-// because the replica was damaged, so that the others fill it anew.
+// resetIfMovedAway clears the log of a replica whose directory is missing. Operators move the directory of a
+// corrupt replica away to have it rebuilt from the other replicas.
 func (g *Group) resetIfMovedAway() error {
 	_, err := os.Stat(g.cfg.Dir)
 	if errors.Is(err, fs.ErrNotExist) && g.cfg.Formed {
@@ -81,15 +86,16 @@ func (g *Group) resetIfMovedAway() error {
 	return nil
 }
 
-// Bootstrap writes the first entry of a new group, unless that is there. It names the servers that vote, and is
-// the same on every replica.
+// Bootstrap writes the first log entry of a new group, unless the replica already has state. The entry lists the
+// voters, and must be the same on every replica.
 func (g *Group) Bootstrap(servers []string) error {
 	if g.hasState {
 		return nil
 	}
 	var first raft.Configuration
 	for _, s := range servers {
-		first.Servers = append(first.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(s), Address: raft.ServerAddress(s)})
+		voter := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(s), Address: raft.ServerAddress(s)}
+		first.Servers = append(first.Servers, voter)
 	}
 	err := g.cfg.Journal.Try(func() error {
 		return raft.BootstrapCluster(g.raftConfig(nil), g.store, g.store.Votes(), g.snapshots, nil, first)
@@ -100,15 +106,18 @@ func (g *Group) Bootstrap(servers []string) error {
 	return nil
 }
 
-// raftConfig is Raft's configuration in this group.
+// raftConfig returns the configured Raft settings, completed with this replica's ID, logger and notification
+// channel.
 func (g *Group) raftConfig(notifications chan<- bool) *raft.Config {
 	conf := g.cfg.Raft
-	conf.LocalID, conf.Logger, conf.NotifyCh = g.cfg.Self, g.logAdapter.logger(), notifications
+	conf.LocalID = g.cfg.Self
+	conf.Logger = g.logAdapter.logger()
+	conf.NotifyCh = notifications
 	return &conf
 }
 
-// Start joins the group with a state machine. Raft tells notices when it begins and ends to lead,
-// and waits until they are read.
+// Start starts Raft with the given state machine. Raft sends true to notifications when it gains leadership and
+// false when it loses it, and blocks until the value is received.
 func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 	g.logTracker.terms = fsm.Terms
 	filter := newRPCFilter(g.logTracker, g.cfg.Log)
@@ -116,11 +125,13 @@ func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 		filter.votes = new(voteFilter)
 	}
 	if !g.hasState {
-		filter.coldStart.recordLeaderContact() // there was no term before
+		filter.coldStart.recordLeaderContact() // A new replica needs no cold start.
 	}
 	g.transport = newTransport(&g.cfg, filter, g.logTracker.leaderProgress)
 	return g.cfg.Journal.Try(func() (err error) {
-		if g.Raft, err = raft.NewRaft(g.raftConfig(notifications), strictFSM{fsm, g}, g.store, g.store.Votes(), g.snapshots, g.transport); err == nil {
+		g.Raft, err = raft.NewRaft(
+			g.raftConfig(notifications), strictFSM{fsm, g}, g.store, g.store.Votes(), g.snapshots, g.transport)
+		if err == nil {
 			g.logTracker.raft.Store(g.Raft)
 			g.barriers = newBarrierBatcher(g.Raft)
 		}
@@ -128,8 +139,8 @@ func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 	})
 }
 
-// strictFSM is the state machine as Raft sees it. A snapshot that can't be
-// restored ends the node: Raft would log it and fall back to an older one.
+// strictFSM wraps the state machine so that a failure to restore a snapshot stops the node. Raft would only log the
+// error and fall back to an older snapshot.
 type strictFSM struct {
 	*raftfsm.FSM
 	group *Group
@@ -147,31 +158,38 @@ func (f strictFSM) Restore(content io.ReadCloser) error {
 	return nil
 }
 
-// Run takes part in the group until ctx ends and Stop is called.
+// Run serves the transport, rebuilds the replica if necessary, and tracks the leader. It returns after ctx has
+// ended and Stop has been called.
 func (g *Group) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(g.transport.Run) // until Stop
+	running.Go(g.transport.Run) // It returns after Stop.
 	running.Go(func() {
-		(&rebuilder{cfg: &g.cfg, votes: g.transport.filter.votes, logTracker: g.logTracker, initialPosition: g.initialPosition}).run(ctx)
+		r := &rebuilder{
+			cfg:             &g.cfg,
+			votes:           g.transport.filter.votes,
+			logTracker:      g.logTracker,
+			initialPosition: g.initialPosition,
+		}
+		r.run(ctx)
 	})
 	g.leader.watch(ctx, g.Raft)
 }
 
-// Stop ends what Raft's shutdown would wait for.
+// Stop closes the transport and waits for pending barriers until ctx ends. Both would otherwise block Shutdown.
 func (g *Group) Stop(ctx context.Context) {
 	g.logAdapter.quiet.Store(true)
 	if g.transport != nil {
-		_ = g.transport.Close() // first, so that no RPC is waited for
+		_ = g.transport.Close() // This comes first, so that nothing waits for an RPC.
 	}
 	if g.barriers != nil {
 		g.barriers.close(ctx)
 	}
 }
 
-// Shutdown ends Raft, and waits for that.
+// Shutdown stops Raft and waits until it has stopped.
 func (g *Group) Shutdown() {
 	if g.Raft != nil {
-		_ = g.Raft.Shutdown().Error() // it has none
+		_ = g.Raft.Shutdown().Error() // The error is always nil.
 	}
 }

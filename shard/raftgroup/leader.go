@@ -11,10 +11,10 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// leaderTracker is who leads by the knowledge of this replica, and since when.
+// leaderTracker records which node this replica believes to be the leader, and since when.
 type leaderTracker struct {
 	mu    sync.Mutex
-	node  shardrpc.NodeID // empty: none is known
+	node  shardrpc.NodeID // Empty if no leader is known.
 	since time.Time
 }
 
@@ -32,9 +32,10 @@ func (l *leaderTracker) set(node shardrpc.NodeID, now time.Time) {
 	}
 }
 
-// watch notes who leads until ctx ends.
+// watch records every change of leader until ctx ends.
 func (l *leaderTracker) watch(ctx context.Context, r *raft.Raft) {
-	changes := make(chan raft.Observation, 1) // one that finds no room is made up for by the one that is there
+	// Dropped observations are harmless, because the loop reads the current leader after each one that arrives.
+	changes := make(chan raft.Observation, 1)
 	observer := raft.NewObserver(changes, false, func(o *raft.Observation) bool {
 		_, ok := o.Data.(raft.LeaderObservation)
 		return ok

@@ -12,12 +12,12 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// repeatInterval is how long a message of Raft is held back after it was logged:
-// Raft repeats some of them with every failed heartbeat.
+// repeatInterval is how long repetitions of a Raft log message are suppressed. Raft repeats some messages with
+// every failed heartbeat.
 const repeatInterval = 10 * time.Second
 
-// routineErrors are Raft's errors that come with every node that is down, and with every new leader. Each
-// shard repeats them for as long as that lasts; the node says it once.
+// routineErrors contains the errors that Raft logs whenever a node is down or the leader changes. Every shard would
+// repeat them during an outage, so they are logged at debug level, and the node logs the outage once.
 var routineErrors = map[string]bool{
 	"failed to make requestVote RPC":            true,
 	"failed to heartbeat to":                    true,
@@ -27,34 +27,36 @@ var routineErrors = map[string]bool{
 	"peer has newer term, stopping replication": true,
 }
 
-// logAdapter passes Raft's errors on to slog as warnings, and all else for debugging: its warnings are about
-// elections and replicas that catch up. What is really wrong is decided and logged elsewhere.
+// logAdapter forwards Raft's log to slog. Errors become warnings. Everything else becomes debug output, because
+// Raft's warnings are about normal elections and replicas that catch up. Serious problems are detected and logged
+// elsewhere.
 type logAdapter struct {
-	log   *slog.Logger
-	quiet atomic.Bool // the replica closes, and Raft takes the end of its transport for an error
+	log *slog.Logger
+	// quiet is set during shutdown, when Raft reports the closed transport as an error.
+	quiet atomic.Bool
 
 	mu   sync.Mutex
-	seen map[string]*loggedMessage // by message, which are constants
+	seen map[string]*loggedMessage // Keyed by message. The messages are constants, so the map is bounded.
 }
 
-// loggedMessage is a message that was logged.
+// loggedMessage records when a message was last logged.
 type loggedMessage struct {
 	at         time.Time
-	suppressed int // messages held back since
+	suppressed int // The number of repetitions suppressed since then.
 }
 
 func newLogAdapter(l *slog.Logger) *logAdapter {
 	return &logAdapter{log: l, seen: make(map[string]*loggedMessage)}
 }
 
-// logger is what Raft logs with.
+// logger returns the logger to pass to Raft.
 func (l *logAdapter) logger() hclog.Logger {
 	logger := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: hclog.Off, Output: io.Discard})
 	logger.RegisterSink(l)
 	return logger
 }
 
-// allow reports whether msg may be logged, and how many were held back before it.
+// allow reports whether msg may be logged now, and how often it was suppressed since it was last logged.
 func (l *logAdapter) allow(msg string, now time.Time) (suppressed int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -67,7 +69,9 @@ func (l *logAdapter) allow(msg string, now time.Time) (suppressed int, ok bool) 
 		s.suppressed++
 		return 0, false
 	}
-	suppressed, s.suppressed, s.at = s.suppressed, 0, now
+	suppressed = s.suppressed
+	s.suppressed = 0
+	s.at = now
 	return suppressed, true
 }
 

@@ -11,14 +11,14 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// A history is what a replica knows of the entries that it has: which are committed, applied,
-// or on the disk. The journal and the gate ask it, also while Raft is still being opened.
+// logTracker reports which of a replica's log entries are committed, applied or durable. The write-ahead log and
+// the RPC filter use it, even while Raft is still starting.
 type logTracker struct {
 	self         raft.ServerID
-	provenCommit uint64                    // see findProvenCommit
-	fatal        func(error)               // ends the node
-	terms        func() raftfsm.Terms      // of what is applied; set before Raft is opened
-	raft         atomic.Pointer[raft.Raft] // nil until it is open
+	provenCommit uint64                    // See findProvenCommit.
+	fatal        func(error)               // Stops the node.
+	terms        func() raftfsm.Terms      // Returns the terms of the applied entries. Set before Raft starts.
+	raft         atomic.Pointer[raft.Raft] // nil until Raft has started.
 	store        *wal.Log
 	snapshots    *snapshots.Store
 }
@@ -28,14 +28,14 @@ func newLogTracker(self raft.ServerID, log *wal.Log, s *snapshots.Store, fatal f
 	return &logTracker{self: self, provenCommit: proven, fatal: fatal, store: log, snapshots: s}, err
 }
 
-// positionOnDisk is the last entry that the replica has before it starts, and the term in which it had that.
+// positionOnDisk returns the stored current term, and the last index in the log or the latest snapshot.
 func (t *logTracker) positionOnDisk() ackPosition {
-	term, _ := t.store.Votes().GetUint64([]byte("CurrentTerm")) // an error: there was none yet
-	last, _ := t.store.LastIndex()                              // it can't fail
+	term, _ := t.store.Votes().GetUint64([]byte("CurrentTerm")) // An error means that no term is stored.
+	last, _ := t.store.LastIndex()                              // LastIndex cannot fail.
 	return ackPosition{term, max(last, t.snapshots.Last().Index)}
 }
 
-// currentTerm is Raft's current term.
+// currentTerm returns Raft's current term, or 0 before Raft has started.
 func (t *logTracker) currentTerm() uint64 {
 	if r := t.raft.Load(); r != nil {
 		return r.CurrentTerm()
@@ -43,7 +43,7 @@ func (t *logTracker) currentTerm() uint64 {
 	return 0
 }
 
-// appliedIndex is the last entry that is in the state.
+// appliedIndex returns the index of the last applied entry, or 0 before Raft has started.
 func (t *logTracker) appliedIndex() uint64 {
 	if r := t.raft.Load(); r != nil {
 		return r.AppliedIndex()
@@ -61,13 +61,13 @@ func (t *logTracker) leaderProgress() (logProgress, bool) {
 	return logProgress{commitIndex: r.CommitIndex(), lastIndex: r.LastIndex()}, true
 }
 
-// firstIndex is the first entry of the log; 0: it is empty.
+// firstIndex returns the index of the first entry in the log, or 0 if the log is empty.
 func (t *logTracker) firstIndex() uint64 {
-	index, _ := t.store.FirstIndex() // it can't fail
+	index, _ := t.store.FirstIndex() // FirstIndex cannot fail.
 	return index
 }
 
-// containsEntry reports whether an entry that was committed is in the state or in the log.
+// containsEntry reports whether the committed entry with this index and term is applied or in the local log.
 func (t *logTracker) containsEntry(index, term uint64) bool {
 	if t.appliedIndex() >= index {
 		return true
@@ -76,24 +76,25 @@ func (t *logTracker) containsEntry(index, term uint64) bool {
 	return t.store.GetLog(index, &l) == nil && l.Term == term
 }
 
-// hasCaughtUp reports whether the log has all up to an entry that the leader of a term calls committed.
+// hasCaughtUp reports whether the replica has committed all entries up to commit, which is the commit index of the
+// leader of term. The entry at commit must itself be from that term.
 func (t *logTracker) hasCaughtUp(term, commit uint64) bool {
 	r := t.raft.Load()
 	if commit == 0 || term != r.CurrentTerm() || r.CommitIndex() < commit {
 		return false
 	}
 	if t.snapshots.Last() == (snapshots.Last{Index: commit, Term: term}) {
-		return true // it came with a snapshot, and nothing was written since
+		return true // The entry is the last one of the latest snapshot.
 	}
 	var l raft.Log
 	return t.store.GetLog(commit, &l) == nil && l.Term == term
 }
 
-// waitSynced returns when all entries of the log are on the disk.
+// waitSynced waits until all log entries are on disk.
 func (t *logTracker) waitSynced() error { return t.store.Sync() }
 
-// protectedIndexes gives the last entry of the newest snapshot, and the last one that is known to be
-// committed.
+// protectedIndexes returns the last index of the latest snapshot, and the highest index that is known to be
+// committed. The write-ahead log uses them to detect a deletion of committed entries.
 func (t *logTracker) protectedIndexes() (snapshot, commit uint64) {
 	commit = t.provenCommit
 	if r := t.raft.Load(); r != nil {
@@ -102,15 +103,16 @@ func (t *logTracker) protectedIndexes() (snapshot, commit uint64) {
 	return t.snapshots.Last().Index, commit
 }
 
-// failIfEntryConflicts reports whether the leader has another entry than one that was committed here, and ends the node then.
-// Raft would look for where the two logs part, or take a snapshot, and lose what is only here.
+// failIfEntryConflicts stops the node and returns true if the leader's entry at index has a different term than the
+// entry that was committed here. Raft would truncate the log or install a snapshot, and destroy entries that exist
+// only on this node.
 func (t *logTracker) failIfEntryConflicts(index, term uint64) bool {
 	var l raft.Log
 	switch {
 	case index == 0 || index > max(t.provenCommit, t.snapshots.Last().Index):
 		return false
 	case t.store.GetLog(index, &l) != nil:
-		l.Term = t.terms().At(index) // the log begins later
+		l.Term = t.terms().At(index) // The entry has been compacted.
 	}
 	if l.Term == 0 || l.Term == term {
 		return false
@@ -119,13 +121,13 @@ func (t *logTracker) failIfEntryConflicts(index, term uint64) bool {
 	return true
 }
 
-// failIfTermsDiverge reports whether the terms of a snapshot differ from those of what was committed here, and ends the node
-// then.
+// failIfTermsDiverge stops the node and returns true if the terms in a received snapshot conflict with the terms of
+// the entries that were committed here.
 func (t *logTracker) failIfTermsDiverge(theirs raftfsm.Terms) bool {
 	ours := t.terms()
 	for index := t.provenCommit; index > t.snapshots.Last().Index; index-- {
 		var l raft.Log
-		if t.store.GetLog(index, &l) == nil && l.Type == raft.LogCommand { // state machines get no others
+		if t.store.GetLog(index, &l) == nil && l.Type == raft.LogCommand { // The state machine sees only commands.
 			ours = append(ours, raftfsm.Span{Term: l.Term, First: index, Last: index})
 			break
 		}
@@ -138,13 +140,15 @@ func (t *logTracker) failIfTermsDiverge(theirs raftfsm.Terms) bool {
 	return true
 }
 
-// findProvenCommit is an entry that was committed by what the log has behind it; 0: there is none. After a
-// restart Raft knows of no commit until a leader tells. A leader proposes commands when those before are
-// committed, and not before a barrier of its term is.
+// findProvenCommit returns an index that the log itself proves to be committed, or 0 if there is none. It is needed
+// because, after a restart, Raft knows no commit index until a leader sends one.
+//
+// A leader proposes a batch of commands only after its previous batch and the barrier of its term are committed.
+// The last batch in the log therefore proves that the previous batch and all entries of older terms are committed.
 func findProvenCommit(store *wal.Log) (uint64, error) {
-	first, _ := store.FirstIndex() // neither can fail
+	first, _ := store.FirstIndex() // Neither call can fail.
 	index, _ := store.LastIndex()
-	newestTerm := uint64(0) // the term of the newest commands
+	newestTerm := uint64(0) // The term of the last batch of commands.
 	for ; index > 0 && index >= first; index-- {
 		var l raft.Log
 		if err := store.GetLog(index, &l); err != nil {
@@ -161,11 +165,12 @@ func findProvenCommit(store *wal.Log) (uint64, error) {
 	return 0, nil
 }
 
-// canDeferSync reports whether Raft may go on before entries are on this node's disk. A leader may:
-// it counts itself among the replicas that have them, but hears of its followers only after its own
-// sync (see transport.AppendEntries), so that nothing is committed without it. Not so when no
-// follower votes, or when an entry changes who does. Raft's main loop calls this, so its state is
-// that of this very append.
+// canDeferSync reports whether Raft may continue before the given entries are on this node's disk.
+//
+// A leader may do so. Raft counts the leader toward the quorum immediately, but transport.AppendEntries holds back
+// the followers' acknowledgments until the leader's fsync is done, so nothing commits without that fsync. This does
+// not work if the leader is the only voter, or if an entry changes the set of voters. Raft's main loop calls
+// canDeferSync, so the Raft state cannot change during the call.
 func (t *logTracker) canDeferSync(entries []*raft.Log) bool {
 	r := t.raft.Load()
 	if r == nil || r.State() != raft.Leader {

@@ -10,36 +10,35 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// What a node asks of a group that runs: who is in it, who leads, how far the others are; and what it changes
-// about that.
+// This file has the methods that inspect and change the members and the leader of a running group.
 
-// maxCaughtUpLag is how many entries a replica may lack to vote or lead next: what is under way at
-// full load, and is sent within milliseconds.
+// maxCaughtUpLag is how many entries a replica may lag and still be promoted to voter or leader. That many can be
+// in flight under full load, and they arrive within milliseconds.
 const maxCaughtUpLag = 256
 
-// Leading reports whether this replica is the leader by its own knowledge.
+// IsLeader reports whether this replica believes that it is the leader.
 func (g *Group) Leading() bool { return g.Raft.State() == raft.Leader }
 
-// Leader is the node that leads by the knowledge of this replica, empty if none is known, and
-// since when that has been so.
+// Leader returns the node that this replica believes to be the leader, and the time of the last change. The ID is
+// empty if no leader is known.
 func (g *Group) Leader() (shardrpc.NodeID, time.Time) { return g.leader.get() }
 
-// Rebuilding reports whether this replica does not vote yet, because it lacks what it once had.
+// IsRebuilding reports whether this replica withholds its votes because it may lack acknowledged entries.
 func (g *Group) Rebuilding() bool { return g.transport.filter.votes.isWithheld() }
 
-// Committed is the last entry that this replica or a leader has called committed.
+// CommitIndex returns the highest commit index that this replica has reached or has received from a leader.
 func (g *Group) Committed() uint64 {
 	return max(g.Raft.CommitIndex(), g.transport.filter.committed.Load())
 }
 
-// Had is the last entry that each of the other servers is known to have had on its disk.
+// PeerAcks returns the last log position that each other server is known to have had on disk.
 func (g *Group) Had() map[string]shardrpc.Position { return g.transport.filter.peerAcks.positions() }
 
-// Barrier returns nil when everything that was committed before the call has
-// been applied here, and this replica led at some time during the call.
+// Barrier waits until all entries that were committed before the call are applied locally. It returns nil only if
+// this replica was the leader at some time during the call.
 func (g *Group) Barrier(ctx context.Context) error { return g.barriers.wait(ctx) }
 
-// Servers gives the group's servers, and the index of the log entry that says so.
+// Servers returns the members of the group, and the log index of that Raft configuration.
 func (g *Group) Servers() (all []placement.Server, index uint64) {
 	future := g.Raft.GetConfiguration()
 	for _, s := range future.Configuration().Servers {
@@ -48,8 +47,8 @@ func (g *Group) Servers() (all []placement.Server, index uint64) {
 	return all, future.Index()
 }
 
-// Lags gives how many entries of the leader's log each follower has not acknowledged in this term. Of one that
-// has not answered since this node started that is unknown. It means something on the leader only.
+// FollowerLags returns how many entries of the leader's log each follower has not acknowledged. It omits followers
+// that have not responded since this node started. The result is meaningful only on the leader.
 func (g *Group) Lags() map[raft.ServerID]uint64 {
 	last := g.Raft.LastIndex()
 	lags := make(map[raft.ServerID]uint64)
@@ -61,7 +60,8 @@ func (g *Group) Lags() map[raft.ServerID]uint64 {
 	return lags
 }
 
-// KeepsUp reports whether a server answers this one, which leads, and has nearly everything.
+// IsCaughtUp reports whether a server is responsive and has nearly all entries. The result is meaningful only on
+// the leader.
 func (g *Group) KeepsUp(server string) bool {
 	id := raft.ServerID(server)
 	if id == g.cfg.Self {
@@ -71,8 +71,8 @@ func (g *Group) KeepsUp(server string) bool {
 	return time.Since(respondedAt) < responsiveWindow && matched+maxCaughtUpLag >= g.Raft.LastIndex()
 }
 
-// Change adds a server, lets it vote or removes it, unless the servers are not those of the log entry index
-// any more. It gives up when ctx ends.
+// ChangeMembership adds, promotes or removes a server. It fails if the current Raft configuration is not the one at
+// the given log index. It stops waiting when ctx ends.
 func (g *Group) Change(ctx context.Context, action placement.Action, server string, index uint64) error {
 	id, address := raft.ServerID(server), raft.ServerAddress(server)
 	return awaitFuture(ctx, func() raft.Future {
@@ -87,8 +87,8 @@ func (g *Group) Change(ctx context.Context, action placement.Action, server stri
 	})
 }
 
-// HandOver moves the leadership to another server, if this one leads: to a certain one, or
-// without a name to the one that has most. It gives up when ctx ends.
+// TransferLeadership transfers leadership to the server to, or to the most up-to-date voter if to is empty. It does
+// nothing if this replica is not the leader or is the only voter. It stops waiting when ctx ends.
 func (g *Group) HandOver(ctx context.Context, to string) error {
 	voters := 0
 	servers, _ := g.Servers()
@@ -108,13 +108,14 @@ func (g *Group) HandOver(ctx context.Context, to string) error {
 	})
 }
 
-// awaitFuture has Raft begin something and waits for it until ctx ends.
+// awaitFuture starts a Raft operation with begin, and waits for its result until ctx ends.
 func awaitFuture(ctx context.Context, begin func() raft.Future) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	result := make(chan error, 1)
-	go func() { result <- begin().Error() }() // ends with a timeout, the term, or with Raft
+	// The future completes on a timeout, at the end of the term, or when Raft shuts down.
+	go func() { result <- begin().Error() }()
 	select {
 	case err := <-result:
 		return err

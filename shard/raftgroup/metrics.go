@@ -9,7 +9,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// Metrics are the series of all groups of a node.
+// Metrics holds the Prometheus metrics that all Raft groups of a node share.
 type Metrics struct {
 	elections     *prometheus.CounterVec // by shard
 	snapshots     *prometheus.CounterVec // by shard
@@ -19,7 +19,7 @@ type Metrics struct {
 	alarms        *prometheus.CounterVec // by shard, peer, why
 }
 
-// NewMetrics makes the series and registers them with r, which may be nil.
+// NewMetrics creates the metrics and registers them with r, which may be nil.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	byShard := []string{"shard"}
 	m := &Metrics{
@@ -54,14 +54,14 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	return m
 }
 
-// Why a leader sounds an alarm about a follower; a label of a metric.
+// These are the values of the label "why" of the follower alarm metric.
 const (
-	alarmStuck     = "stuck"     // it answers and takes no entries
-	alarmSnapshots = "snapshots" // it needs one snapshot after the other
+	alarmStuck     = "stuck"     // The follower responds but accepts no entries.
+	alarmSnapshots = "snapshots" // The follower needs snapshots repeatedly.
 )
 
-// NoAlarms makes the series of the alarms about a shard's other replicas: increase() does
-// not see the first step of a counter that did not exist before it.
+// InitAlarmCounters creates the alarm counters for the other replicas of a shard, with the value 0. Prometheus's
+// increase() misses the first increment of a counter that did not exist before.
 func (m *Metrics) NoAlarms(shard allocator.ShardID, hosts []string, self shardrpc.NodeID) {
 	for _, host := range hosts {
 		if host != string(self) {
@@ -76,10 +76,12 @@ func (m *Metrics) countAlarm(shard allocator.ShardID, follower shardrpc.NodeID, 
 	m.alarms.WithLabelValues(shardLabel(shard), string(follower), why).Inc()
 }
 
-// snapshotObserver notes the size of each snapshot of a shard that is durable.
+// snapshotObserver returns a callback that updates a shard's snapshot metrics after a snapshot has become durable.
 func (m *Metrics) snapshotObserver(shard allocator.ShardID) func(bytes int64) {
 	l := shardLabel(shard)
-	written, size, taken := m.snapshots.WithLabelValues(l), m.snapshotBytes.WithLabelValues(l), m.snapshotTime.WithLabelValues(l)
+	written := m.snapshots.WithLabelValues(l)
+	size := m.snapshotBytes.WithLabelValues(l)
+	taken := m.snapshotTime.WithLabelValues(l)
 	return func(bytes int64) {
 		written.Inc()
 		taken.SetToCurrentTime()

@@ -9,16 +9,19 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// A node whose disk was replaced by an older copy, or has forgotten what was synced, lacks entries that it
-// acknowledged, and can't tell by itself. The others can: a leader knows what its followers have, and they
-// know what it has called committed. So a replica that starts with something on its disk first asks them,
-// for as long as an election would take. Until then it does not vote. If it lacks anything, it votes only for
-// those who have that much, and does not stand for election until it has caught up.
+// A replica lacks acknowledged entries if its disk was replaced by an older copy or lost fsynced writes. The
+// replica cannot detect this itself, but its peers can. A leader knows what its followers acknowledged, and
+// followers know the leader's commit index.
 //
-// The others know it since their own start. When none of them is there who was there before, the replica
-// can't find out; coldstart.go has what happens then.
+// A replica that starts with stored state therefore asks its peers first, for up to one election timeout, and does
+// not vote meanwhile. If it turns out to lack entries, it votes only for candidates that have those entries, and
+// does not start an election until it has caught up.
+//
+// Peers keep this knowledge only in memory. If all of them have restarted, the loss goes undetected, and
+// coldstart.go limits the damage.
 
-// ackPosition is the last entry that a replica is known to have on its disk, and the term in which it said so.
+// ackPosition is the last log index that a replica is known to have on disk, with the term in which it was
+// acknowledged.
 type ackPosition struct{ term, index uint64 }
 
 // after reports whether a was acknowledged later than b.
@@ -26,14 +29,16 @@ func (a ackPosition) after(b ackPosition) bool {
 	return a.term > b.term || a.term == b.term && a.index > b.index
 }
 
-// peerAcks is what the other replicas of a group have had on their disks. The zero value knows nothing.
+// peerAcks records the last log position that each other replica is known to have had on disk. The zero value is
+// ready to use.
 type peerAcks struct {
 	mu       sync.Mutex
 	byServer map[raft.ServerID]ackPosition
 }
 
+// record stores ack for a server, unless a later position is already known.
 func (a *peerAcks) record(id raft.ServerID, ack ackPosition) {
-	if ack.index == 0 { // a heartbeat says nothing of entries
+	if ack.index == 0 { // A heartbeat proves nothing about the log.
 		return
 	}
 	a.mu.Lock()
@@ -46,7 +51,7 @@ func (a *peerAcks) record(id raft.ServerID, ack ackPosition) {
 	}
 }
 
-// positions gives it to other nodes.
+// positions returns the recorded positions by server ID, for the node's status.
 func (a *peerAcks) positions() map[string]shardrpc.Position {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -57,12 +62,16 @@ func (a *peerAcks) positions() map[string]shardrpc.Position {
 	return all
 }
 
-// findLostAck gives what a replica has had by the word of other nodes, and one that knows it, if that is more than it has.
-func findLostAck(onDisk ackPosition, self raft.ServerID, shard allocator.ShardID, others []shardrpc.Status) (acked ackPosition, witness shardrpc.NodeID) {
+// findLostAck searches the statuses of other nodes for a position that this replica acknowledged but no longer has
+// on disk. It returns the latest such position and the node that reported it, or zero values if nothing was lost.
+func findLostAck(
+	onDisk ackPosition, self raft.ServerID, shard allocator.ShardID, others []shardrpc.Status,
+) (acked ackPosition, witness shardrpc.NodeID) {
 	for _, node := range others {
 		for _, s := range node.Shards {
 			p := s.Had[string(self)]
-			if theirs := (ackPosition{p.Term, p.Index}); s.Shard == shard && theirs.after(onDisk) && theirs.after(acked) {
+			theirs := ackPosition{p.Term, p.Index}
+			if s.Shard == shard && theirs.after(onDisk) && theirs.after(acked) {
 				acked, witness = theirs, node.Node
 			}
 		}

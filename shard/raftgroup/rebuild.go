@@ -10,33 +10,33 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A replica whose directory was moved away, because it was damaged, or whose node
-// lost its journal, comes back without entries that it once acknowledged, and is filled by
-// the leader. Until it has them again it must not vote: it would elect a leader that
-// lacks committed entries, and an acknowledged reservation would be gone. So its
-// votes are withheld, over restarts too, until it has caught up with a leader that has
-// committed an entry of its own term, which implies everything committed before.
-// With another replica down the group has no majority meanwhile. That is the price
-// of a lost disk.
+// A replica loses acknowledged entries when its corrupt directory is moved away or its node loses the write-ahead
+// log. The leader then rebuilds the replica. Until the replica has the entries again, it must not vote. Otherwise,
+// it could elect a leader that lacks committed entries, and acknowledged reservations would be lost.
 //
-// One gap remains when the journal was lost: the replica forgets for whom it voted. It
-// is closed in practice by waiting for a leader that has committed. A new replica under a new
-// name, added by a change of the group, would have no such gap.
+// The replica therefore withholds its votes, even across restarts, until it has caught up with a leader that has
+// committed an entry in its own term. Such a leader has all earlier committed entries. If another of three replicas
+// is down meanwhile, the group has no quorum.
+//
+// One gap remains after the loss of the write-ahead log: the replica no longer knows how it voted. Waiting for a
+// leader that has committed an entry closes the gap in practice. A replica that is added under a new server ID has
+// no such gap.
 
-// rebuildPollInterval is how often the progress is looked at.
+// rebuildPollInterval is how often a rebuilding replica checks whether it has caught up.
 const rebuildPollInterval = 200 * time.Millisecond
 
 var errVotesWithheld = errors.New("this replica is being rebuilt and cannot vote yet")
 
-// A rebuild lets a replica vote whose votes are withheld when it starts.
+// rebuilder enables voting on a starting replica as soon as the replica is known to have all its acknowledged
+// entries.
 type rebuilder struct {
 	cfg             *Config
 	votes           *voteFilter
 	logTracker      *logTracker
-	initialPosition ackPosition // what it had on its disk
+	initialPosition ackPosition // The term and last index on disk at startup.
 }
 
-// run returns when the replica votes, or when ctx ends.
+// run returns when voting is enabled or ctx ends.
 func (r *rebuilder) run(ctx context.Context) {
 	storedVotes := r.logTracker.store.Votes()
 	switch {
@@ -71,35 +71,39 @@ func (r *rebuilder) run(ctx context.Context) {
 	r.cfg.Log.Info("replica rebuilt; voting resumed")
 }
 
-// voteFilter refuses to vote until it is opened; nil: it is open. It notes what the leader calls
-// committed.
+// voteFilter rejects vote requests until votingEnabled is set. Meanwhile, it records the leader's commit index,
+// which shows when the replica has caught up. A nil voteFilter never withholds votes.
 type voteFilter struct {
 	votingEnabled atomic.Bool
 
-	mu           sync.Mutex
-	term         uint64
-	commit       uint64
-	minCandidate ackPosition // who has this much may be elected; zero: nobody
+	mu     sync.Mutex
+	term   uint64
+	commit uint64
+	// minCandidate is the log position that a candidate needs to get a vote while voting is disabled. If it is
+	// zero, no candidate gets one.
+	minCandidate ackPosition
 }
 
-// isWithheld reports whether the replica does not vote yet.
+// isWithheld reports whether voting is still disabled.
 func (v *voteFilter) isWithheld() bool { return v != nil && !v.votingEnabled.Load() }
 
-// setMinCandidate lets the replica vote for those who have what it has had.
+// setMinCandidate lets the replica vote for candidates whose log reaches position, the last position that the
+// replica is known to have acknowledged.
 func (v *voteFilter) setMinCandidate(position ackPosition) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.minCandidate = position
 }
 
+// allowsCandidate reports whether a candidate with this log position may get a vote while voting is disabled.
 func (v *voteFilter) allowsCandidate(candidate ackPosition) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.minCandidate != ackPosition{} && !v.minCandidate.after(candidate)
 }
 
-// intercept reports whether it has answered a request for a vote, with a refusal. From other requests it notes the
-// leader's progress.
+// intercept rejects an election RPC if votes are withheld, and reports whether it did. For an AppendEntries
+// request, it records the leader's commit index.
 func (v *voteFilter) intercept(rpc *raft.RPC) bool {
 	if !v.isWithheld() {
 		return false
@@ -137,7 +141,7 @@ func (v *voteFilter) recordLeaderCommit(term, commit uint64) {
 	}
 }
 
-// leaderCommit is what the leader of the newest term calls committed.
+// leaderCommit returns the latest term that a leader has sent, and that leader's commit index.
 func (v *voteFilter) leaderCommit() (term, commit uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

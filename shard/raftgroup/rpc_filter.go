@@ -13,22 +13,17 @@ import (
 	"stockade/raftfsm"
 )
 
-// A gate stands between a group's transport and Raft, and sees each request of the
-// other replicas first. It makes up for what hashicorp/raft v1.8.0 does with some of
-// them:
+// rpcFilter inspects each incoming Raft RPC before Raft receives it. It works around these problems of
+// hashicorp/raft v1.8.0:
+//   - A follower may commit its own stale entries beyond the last entry in the request. See limitCommitIndex.
+//   - A follower does not know the terms of entries that are only in a snapshot. See skipApplied.
+//   - A follower installs every snapshot that it receives, even if it has newer entries. See isRedundantSnapshot.
+//   - A replica that is being rebuilt would vote like any other. See rebuild.go.
+//   - A leader may have entries that are not on its disk yet. After losing leadership, it must not acknowledge them
+//     to the next leader before they are durable. See rpcFilter.Settle.
+//   - An entry of an unknown type or an invalid configuration causes a panic. See checkEntries.
 //
-//   - A follower takes entries of its own for committed that the request does not show. See
-//     limitCommitIndex.
-//   - It does not know the terms of entries that are in a snapshot. See skipApplied.
-//   - It installs each snapshot it is sent, also when it has all that is in it and more. See
-//     needless.
-//   - A replica that is being rebuilt is asked for votes like any other. See rebuild.go.
-//   - A leader may have entries that are not on its disk yet. When it no longer leads, it must
-//     not tell the next leader that it has them. See Settle.
-//   - An entry of an unknown type, or a configuration that can't be read, ends the process. See
-//     checkEntries.
-//
-// The remedies are at the receiver, so they hold whatever the sender is.
+// The workarounds are on the receiving side, so they do not depend on the sender's version.
 type rpcFilter struct {
 	out       chan raft.RPC
 	votes     *voteFilter
@@ -37,8 +32,8 @@ type rpcFilter struct {
 	peerAcks  peerAcks
 	log       *slog.Logger
 
-	// committed is the last entry that any leader called committed. Raft's own commit index ends with
-	// the entries that are here, and so does not tell that a replica lags.
+	// committed is the highest commit index that any leader has sent. Raft's own commit index never exceeds the
+	// local log, so it does not show that the replica lags.
 	committed atomic.Uint64
 }
 
@@ -48,7 +43,7 @@ func newRPCFilter(state logState, log *slog.Logger) *rpcFilter {
 
 var errDivergedLog = errors.New("this replica has committed conflicting entries and is shutting down")
 
-// logState is what a gate must know of the entries that its replica has; see history.
+// logState is the information about the local log that rpcFilter and transport need. logTracker implements it.
 type logState interface {
 	currentTerm() uint64
 	appliedIndex() uint64
@@ -59,7 +54,8 @@ type logState interface {
 	waitSynced() error
 }
 
-// Check implements raftnet.Gate.
+// Check implements raftnet.Gate. It reports whether to pass rpc on to Raft, and may modify the request. If it
+// returns false, the filter responds to the request itself.
 func (f *rpcFilter) Check(rpc *raft.RPC) bool {
 	if f.votes.intercept(rpc) {
 		return false
@@ -87,14 +83,14 @@ func (f *rpcFilter) Check(rpc *raft.RPC) bool {
 		}
 		f.observeCommit(req.LastLogIndex)
 		if f.isRedundantSnapshot(req) {
-			if err := f.state.waitSynced(); err != nil { // it may be in the log only
+			if err := f.state.waitSynced(); err != nil { // The entries may not be on disk yet.
 				rpc.Respond(nil, err)
 				return false
 			}
-			go discardSnapshotAndAck(*rpc, req.Term) // ends with the transport
+			go discardSnapshotAndAck(*rpc, req.Term) // It exits at the latest when the transport closes.
 			return false
 		}
-		var snapshot raftfsm.SnapshotHeader // if it can't be read, Raft says so
+		var snapshot raftfsm.SnapshotHeader // If the header is unreadable, Raft reports the error.
 		snapshot, rpc.Reader, _ = raftfsm.PeekSnapshot(rpc.Reader)
 		if f.state.failIfTermsDiverge(snapshot.Terms) {
 			rpc.Respond(nil, errDivergedLog)
@@ -104,19 +100,19 @@ func (f *rpcFilter) Check(rpc *raft.RPC) bool {
 	return true
 }
 
-// observeCommit notes that a leader calls an entry committed.
+// observeCommit raises f.committed to a commit index that a leader has sent.
 func (f *rpcFilter) observeCommit(committed uint64) {
 	for known := f.committed.Load(); committed > known && !f.committed.CompareAndSwap(known, committed); {
 		known = f.committed.Load()
 	}
 }
 
-// Settle implements raftnet.Gate: what Raft says it has is on the disk before others hear of it. It
-// is called after Raft has answered, because a leader may append until the very request that ends
-// its term.
+// Settle implements raftnet.Gate. It waits until the local log is durable, so that a response never acknowledges
+// entries that are not on disk. It is called after Raft has produced the response, because a leader may append
+// entries right up to the request that ends its term.
 func (f *rpcFilter) Settle() error { return f.state.waitSynced() }
 
-// checkEntries returns an error for entries that no leader sends. Raft panics on them.
+// checkEntries returns an error for entries that a correct leader never sends. Raft would panic on them.
 func checkEntries(entries []*raft.Log) error {
 	for _, l := range entries {
 		switch {
@@ -129,50 +125,50 @@ func checkEntries(entries []*raft.Log) error {
 	return nil
 }
 
-// isConfiguration reports whether Raft can read a configuration: it panics on others.
+// isConfiguration reports whether Raft can decode data as a configuration. The decoder panics on invalid data.
 func isConfiguration(data []byte) (ok bool) {
 	defer func() { ok = recover() == nil }()
 	raft.DecodeConfiguration(data)
 	return
 }
 
-// limitCommitIndex lowers the leader's commit index to the last entry that the request shows this
-// replica to share with the leader. Raft's follower commits all entries that it has up to that
-// index. Those behind the request's last one may be its own, from when it led in an older term,
-// and nobody else's. The Raft paper stops at the last new entry (figure 2, AppendEntries, step 5).
-// The next request tells the rest.
+// limitCommitIndex lowers the commit index in req to the last entry that the request proves to match the leader's
+// log. The library's follower commits all its entries up to the leader's commit index. But entries beyond the end
+// of the request may be left over from a term in which this replica was the leader, and exist nowhere else. The
+// Raft paper stops at the last new entry (figure 2, AppendEntries, step 5). A later request commits the rest.
 func limitCommitIndex(req *raft.AppendEntriesRequest) {
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
 }
 
-// skipApplied takes applied entries out of a request that begins before this replica's log. Raft
-// would look in the log for the entry before those of the request and, when a snapshot has it,
-// refuse the request. That happens when a request is repeated because its answer was lost, or
-// when it replaces entries that were never committed, and the replica would be sent one snapshot
-// after the other. Applied entries need no check: every leader of this term or a later one has
-// them. Raft itself refuses requests of an older term.
+// skipApplied removes already applied entries from a request that starts before the first entry of the local log.
+//
+// Raft looks up the entry that precedes the request in its log, and rejects the request if that entry is only in a
+// snapshot. This happens when a request is retried after a lost response, or when it replaces uncommitted entries.
+// The leader would then send snapshots endlessly. Applied entries need no consistency check, because every leader
+// of the current or a later term has them. Raft itself rejects requests from older terms.
 func (f *rpcFilter) skipApplied(req *raft.AppendEntriesRequest) {
 	applied, first := f.state.appliedIndex(), f.state.firstIndex()
 	if req.PrevLogEntry == 0 || req.PrevLogEntry > applied || first > 0 && req.PrevLogEntry >= first {
 		return
 	}
-	req.PrevLogEntry, req.PrevLogTerm = 0, 0 // before the first entry of all
+	req.PrevLogEntry, req.PrevLogTerm = 0, 0 // Index 0 makes Raft skip the check.
 	req.Entries = slices.DeleteFunc(req.Entries, func(l *raft.Log) bool { return l.Index <= applied })
 }
 
-// isRedundantSnapshot reports whether this replica has all that is in a snapshot. Such a one may have been sent
-// long ago: it arrives when a partition heals or a stopped process goes on. Raft would set the
-// state back to it and empty the log, acknowledged entries included. The Raft paper keeps what
-// follows the snapshot's last entry, and agrees (figure 13, step 6).
+// isRedundantSnapshot reports whether this replica already has all entries of a snapshot. Such a snapshot may have
+// been sent long ago, and arrive when a partition heals or a paused process resumes. Raft would roll the state back
+// to it and clear the log, including acknowledged entries. The Raft paper instead keeps the entries after the
+// snapshot and responds with success (figure 13, step 6).
 func (f *rpcFilter) isRedundantSnapshot(req *raft.InstallSnapshotRequest) bool {
 	if req.Term < f.state.currentTerm() || !f.state.containsEntry(req.LastLogIndex, req.LastLogTerm) {
-		return false // Raft itself refuses requests of an older term
+		return false // Raft itself rejects requests from older terms.
 	}
-	f.log.Info("skipping snapshot because this replica already has its entries", "index", req.LastLogIndex, "leader", string(req.ID))
+	f.log.Info("skipping snapshot because this replica already has its entries",
+		"index", req.LastLogIndex, "leader", string(req.ID))
 	return true
 }
 
-// discardSnapshotAndAck reads a snapshot to its end, and agrees to it.
+// discardSnapshotAndAck reads and discards a snapshot, and responds with success.
 func discardSnapshotAndAck(rpc raft.RPC, term uint64) {
 	_, err := io.Copy(io.Discard, rpc.Reader)
 	rpc.Respond(&raft.InstallSnapshotResponse{Term: term, Success: err == nil}, err)

@@ -13,8 +13,8 @@ import (
 	"stockade/shard/transport/raftnet"
 )
 
-// transport is the transport of one group. It notes what followers acknowledge, has a gate before Raft, and
-// asks for no votes while the replica is rebuilt.
+// transport wraps the Raft transport of one group. It records the acknowledgments of followers, passes incoming
+// RPCs through an rpcFilter, and requests no votes while the replica is being rebuilt.
 type transport struct {
 	*raftnet.Transport
 	filter    *rpcFilter
@@ -28,8 +28,13 @@ type transport struct {
 
 func newTransport(cfg *Config, filter *rpcFilter, progress func() (logProgress, bool)) *transport {
 	t := &transport{
-		Transport: cfg.Net.Transport(uint16(cfg.Shard), filter.out, filter), filter: filter, followers: newFollowerTracker(),
-		log: cfg.Log, shard: cfg.Shard, wallClock: cfg.Wall, metrics: cfg.Metrics,
+		Transport: cfg.Net.Transport(uint16(cfg.Shard), filter.out, filter),
+		filter:    filter,
+		followers: newFollowerTracker(),
+		log:       cfg.Log,
+		shard:     cfg.Shard,
+		wallClock: cfg.Wall,
+		metrics:   cfg.Metrics,
 	}
 	t.notifier = &commitNotifier{progress: progress, send: t.sendNotice, followers: map[raft.ServerID]*noticeTarget{}}
 	return t
@@ -41,7 +46,9 @@ func (t *transport) sendNotice(id raft.ServerID, notice *raft.AppendEntriesReque
 }
 
 // AppendEntries implements raft.Transport.
-func (t *transport) AppendEntries(id raft.ServerID, a raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *transport) AppendEntries(
+	id raft.ServerID, a raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	if err := t.checkTerm(req.Term); err != nil {
 		return err
 	}
@@ -50,8 +57,8 @@ func (t *transport) AppendEntries(id raft.ServerID, a raft.ServerAddress, req *r
 		return err
 	}
 	t.filter.coldStart.recordLeaderContact()
-	// Raft has counted this node among the replicas that have the entries since it appended them; see
-	// logTracker.canDeferSync.
+	// Raft has counted this node toward the quorum since it appended the entries, so they must be durable before
+	// Raft sees the follower's acknowledgment. See logTracker.canDeferSync.
 	if len(req.Entries) > 0 {
 		if err := t.filter.state.waitSynced(); err != nil {
 			return err
@@ -66,11 +73,12 @@ func (t *transport) AppendEntries(id raft.ServerID, a raft.ServerAddress, req *r
 
 var errStaleTerm = errors.New("no longer leader in this term")
 
-// checkTerm refuses requests of a term that is over. Raft's goroutines that replicate outlive the
-// leadership by a while, and read a log that the next leader is changing. A request with one
-// entry from before the change and one from after it would have a follower that has not heard
-// of that leader take what was never committed (hashicorp/raft pull 119). The term is set
-// before the log is changed, and looked at after it was read.
+// checkTerm returns an error if an outgoing request is not from the current term.
+//
+// Raft's replication goroutines briefly outlive leadership, and read a log that the next leader is already
+// overwriting. A request could then mix old and new entries, and make a follower that has not heard from the new
+// leader commit an entry that was never committed (hashicorp/raft pull request 119). The check is safe because Raft
+// updates the term before it changes the log, and checkTerm runs after the log was read.
 func (t *transport) checkTerm(term uint64) error {
 	if t.filter.state.currentTerm() != term {
 		return errStaleTerm
@@ -79,13 +87,15 @@ func (t *transport) checkTerm(term uint64) error {
 }
 
 // InstallSnapshot implements raft.Transport.
-func (t *transport) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t *transport) InstallSnapshot(
+	id raft.ServerID, a raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
 	if err := t.checkTerm(req.Term); err != nil {
 		return err
 	}
 	err := t.Transport.InstallSnapshot(id, a, req, resp, data)
 	if err != nil || !resp.Success {
-		return err // only what was taken counts: Raft also sends to a follower that is gone
+		return err // Count only accepted snapshots. Raft also sends to dead followers.
 	}
 	t.followers.recordAck(id, time.Now(), ackPosition{req.Term, req.LastLogIndex})
 	peer := clusterconfig.NodeOf(id)
@@ -98,9 +108,11 @@ func (t *transport) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, req 
 	return nil
 }
 
-// RequestVote implements raft.Transport. A replica that must not vote must not stand for
-// election either: others that lack the same entries could elect it.
-func (t *transport) RequestVote(id raft.ServerID, a raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+// RequestVote implements raft.Transport. A replica that withholds its votes must not be a candidate either, because
+// replicas that lack the same entries could elect it.
+func (t *transport) RequestVote(
+	id raft.ServerID, a raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
 	if t.filter.votes.isWithheld() {
 		return errVotesWithheld
 	}
@@ -110,8 +122,10 @@ func (t *transport) RequestVote(id raft.ServerID, a raft.ServerAddress, req *raf
 	return t.Transport.RequestVote(id, a, req, resp)
 }
 
-// RequestPreVote implements raft.WithPreVote, for the same reason.
-func (t *transport) RequestPreVote(id raft.ServerID, a raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+// RequestPreVote implements raft.WithPreVote. Like RequestVote, it fails while votes are withheld.
+func (t *transport) RequestPreVote(
+	id raft.ServerID, a raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
 	if t.filter.votes.isWithheld() {
 		return errVotesWithheld
 	}

@@ -12,20 +12,23 @@ import (
 )
 
 const (
-	// watchdogInterval is how often a leader is examined, stuckTransferTimeout how long it
-	// may say that it is handing over. A transfer that was interrupted in an
-	// unlucky moment never ends, and the leader refuses everything
-	// (hashicorp/raft issue 696).
-	watchdogInterval     = 2 * time.Second
+	// watchdogInterval is how often the watchdog checks the leader and its followers.
+	watchdogInterval = 2 * time.Second
+
+	// stuckTransferTimeout is how long a leadership transfer may be in progress. A transfer that is interrupted at the
+	// wrong moment never finishes, and the leader then rejects all requests (hashicorp/raft issue 696).
 	stuckTransferTimeout = 10 * time.Second
 
-	// stuckFollowerTimeout is how long a follower that answers may take no entries.
+	// stuckFollowerTimeout is how long a responsive follower may accept no entries before the leader raises an
+	// alarm.
 	stuckFollowerTimeout = 10 * time.Second
 )
 
-// Watch watches the group during one term in which this replica leads, until ctx, which is the term's, ends.
-// It ends the node when the leader hangs in a transfer. To restart the group alone would not be safe: Raft's
-// shutdown does not wait for the goroutines of the transfer, and one that lives on could act for the next instance.
+// RunWatchdog monitors the group while this replica is the leader. It returns when ctx, the context of the term,
+// ends.
+//
+// It stops the node if a leadership transfer is stuck. Restarting only the group would be unsafe, because Raft's
+// shutdown does not wait for the goroutines of the transfer, and they could act on the next instance.
 func (g *Group) Watch(ctx context.Context) {
 	g.cfg.Metrics.elections.WithLabelValues(shardLabel(g.cfg.Shard)).Inc()
 	ticker := time.NewTicker(watchdogInterval)
@@ -47,8 +50,8 @@ func (g *Group) Watch(ctx context.Context) {
 	}
 }
 
-// checkFollowers sounds the alarm for followers that answer and take nothing (hashicorp/raft issue
-// 612). The remedy is in human hands: the group goes on with the others.
+// checkFollowers raises an alarm for each follower that responds but accepts no entries (hashicorp/raft issue 612).
+// The group continues with the other replicas, and an operator must restart the follower.
 func (g *Group) checkFollowers(now time.Time, stuck map[raft.ServerID]*stuckFollowerDetector) {
 	for id, lag := range g.Lags() {
 		w := stuck[id]
@@ -60,25 +63,24 @@ func (g *Group) checkFollowers(now time.Time, stuck map[raft.ServerID]*stuckFoll
 		if w.shouldAlarm(now, followerState{lag: lag, matched: matched, responsive: now.Sub(respondedAt) < responsiveWindow}) {
 			peer := clusterconfig.NodeOf(id)
 			g.cfg.Metrics.countAlarm(g.cfg.Shard, peer, alarmStuck)
-			g.cfg.Log.Error("follower responds to heartbeats but accepts no log entries; restart its node", "peer", peer, "lag_entries", lag, "since", w.since)
+			g.cfg.Log.Error("follower responds to heartbeats but accepts no log entries; restart its node",
+				"peer", peer, "lag_entries", lag, "since", w.since)
 		}
 	}
 }
 
-// isTransferringLeadership asks Raft whether it is handing the leadership over, by a change
-// of configuration that is refused in any case because its index is not the
-// current one.
+// isTransferringLeadership reports whether Raft has a leadership transfer in progress. Raft has no accessor for
+// this, so the method inspects the error of a membership change that always fails because of its invalid index.
 func (g *Group) isTransferringLeadership(ctx context.Context) bool {
 	const invalidIndex = 1<<64 - 1
 	err := awaitFuture(ctx, func() raft.Future { return g.Raft.DemoteVoter(g.cfg.Self, invalidIndex, acceptTimeout) })
 	return errors.Is(err, raft.ErrLeadershipTransferInProgress)
 }
 
-// transferTimer times a transfer. The zero value has seen none.
+// transferTimer measures how long a leadership transfer has been in progress. The zero value is ready to use.
 type transferTimer struct{ since time.Time }
 
-// isOverdue notes whether a transfer is going on, and reports whether it has been for
-// too long.
+// isOverdue records whether a transfer is in progress, and reports whether it has lasted for stuckTransferTimeout.
 func (w *transferTimer) isOverdue(now time.Time, transferring bool) bool {
 	switch {
 	case !transferring:
@@ -89,20 +91,20 @@ func (w *transferTimer) isOverdue(now time.Time, transferring bool) bool {
 	return transferring && now.Sub(w.since) >= stuckTransferTimeout
 }
 
-// followerState is what the leader sees of a follower.
+// followerState is the leader's current view of a follower.
 type followerState struct {
 	lag, matched uint64
 	responsive   bool
 }
 
-// stuckFollowerDetector times a follower that does not move. The zero value has seen none.
+// stuckFollowerDetector detects a responsive follower that makes no progress. The zero value is ready to use.
 type stuckFollowerDetector struct {
-	since     time.Time // since when it stands still; zero: it does not
+	since     time.Time // When progress stopped. It is zero if the follower is idle or down.
 	matched   uint64
 	alarmedAt time.Time
 }
 
-// shouldAlarm notes how a follower does, and reports whether somebody should know now.
+// shouldAlarm records the state of the follower, and reports whether to raise an alarm now.
 func (w *stuckFollowerDetector) shouldAlarm(now time.Time, s followerState) bool {
 	if s.lag == 0 || !s.responsive || s.matched != w.matched || w.since.IsZero() {
 		w.matched, w.since = s.matched, now

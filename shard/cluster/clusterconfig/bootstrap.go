@@ -13,30 +13,32 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// An agreement is how the initial nodes come to one cluster. Each introduces itself to all
-// others, with the settings that it would form the cluster with. A node forms it when it has
-// heard all nodes, their settings are the same, and each says that it heard the same nodes.
-// Then no two nodes can form different clusters, even if one lost its disk in between. From
-// then on a node answers with its cluster, so that slower ones can adopt it.
+// bootstrap is the protocol by which the initial nodes agree on one cluster.
 //
-// It answers other nodes for the whole life of this one. Methods may be called from any
-// goroutine.
+// Each node sends a hello message with its cluster settings to all the others. A node forms the cluster once it has
+// seen all initial nodes, their settings match, and each of them proposes the same cluster ID. The ID is a hash of
+// the members, so no two nodes can form different clusters, even if a node loses its disk in between. From then on,
+// the node includes the cluster configuration in its responses, so that slower nodes can adopt it.
+//
+// bootstrap also holds the current configuration and serves it to other nodes for as long as the node runs. Its
+// methods are safe for concurrent use.
 type bootstrap struct {
 	cfg  Config
 	self Member
 
 	mu             sync.Mutex
-	seen           map[shardrpc.NodeID]Member // this node, and those that introduced themselves
-	proposedIDs    map[shardrpc.NodeID]string // the id of the cluster that each would form
-	cluster        *Cluster                   // once there is one
-	clusterChanged chan struct{}              // closed with the next cluster
-	err            error                      // once there can't be one
-	done           chan struct{}              // closed with cluster or err set
+	seen           map[shardrpc.NodeID]Member // This node, and the nodes that have sent a hello.
+	proposedIDs    map[shardrpc.NodeID]string // The cluster ID that each node proposes.
+	cluster        *Cluster                   // nil until the cluster has formed.
+	clusterChanged chan struct{}              // Closed when cluster is replaced.
+	err            error                      // Set if the cluster cannot form.
+	done           chan struct{}              // Closed when cluster or err is set.
 	changeHandler  func(context.Context, Change) (*Cluster, error)
-	fetchConfig    func(context.Context, shardrpc.NodeID) // nil: the node does not follow the cluster yet
+	fetchConfig    func(context.Context, shardrpc.NodeID) // nil until the node has started its replicas.
 }
 
-// newBootstrap begins one. cluster is that of an earlier start; nil: there is none yet.
+// newBootstrap returns the bootstrap state of a node. cluster is the stored configuration, or nil on the first
+// start.
 func newBootstrap(cfg Config, self Member, cluster *Cluster) *bootstrap {
 	b := &bootstrap{
 		cfg: cfg, self: self, cluster: cluster,
@@ -48,37 +50,39 @@ func newBootstrap(cfg Config, self Member, cluster *Cluster) *bootstrap {
 	if cluster != nil {
 		close(b.done)
 	} else {
-		b.formIfAgreed() // a cluster of one is complete
+		b.formIfAgreed() // A single node forms its cluster immediately.
 	}
 	return b
 }
 
-// result is the cluster, or why there can't be one. Both are nil until done is closed.
+// result returns the current configuration, or the reason why the cluster cannot form. Both are nil until done is
+// closed.
 func (b *bootstrap) result() (*Cluster, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.cluster, b.err
 }
 
-// helloMessage is what a node says of itself.
+// helloMessage describes a node to another node.
 type helloMessage struct {
 	Member
 	Settings sharedSettings `json:"Settings"`
-	// View is the id of the cluster that it would form with everyone it has heard; empty while somebody is
-	// missing.
+	// ClusterID is the ID of the node's cluster, or of the cluster that it proposes to form. It is empty while the
+	// node has not seen all initial nodes.
 	View     string `json:"View"`
-	Formed   bool   `json:"Formed"`   // it belongs to the cluster already
-	Revision uint64 `json:"Revision"` // of the cluster, as far as it knows
+	Formed   bool   `json:"Formed"`   // The node already has a cluster.
+	Revision uint64 `json:"Revision"` // The node's revision of the configuration.
 }
 
-// response is how a node answers. That of a question has no cluster, which may be long.
+// response is the response to every request of this package. Only responses carry the cluster configuration,
+// because it can be large.
 type response struct {
 	helloMessage
-	Cluster *Cluster      `json:"Cluster"` // that it belongs to
-	Refused *RefusedError `json:"Refused"` // why the rest is empty
+	Cluster *Cluster      `json:"Cluster"` // The configuration of the responding node.
+	Refused *RefusedError `json:"Refused"` // If set, the other fields are empty.
 }
 
-// handleHello takes the introduction of another node, and answers with that of this one.
+// handleHello processes the hello message of another node, and responds with this node's own.
 func (b *bootstrap) handleHello(ctx context.Context, hello helloMessage) (r response, err error) {
 	if from, ok := ctx.Value(peerConnKey{}).(Caller); ok && from.CheckNode(string(hello.ID)) != nil {
 		return r, Refuse("the process claims to be node %q, but its certificate has a different name: each node requires its own certificate", hello.ID)
@@ -92,27 +96,28 @@ func (b *bootstrap) handleHello(ctx context.Context, hello helloMessage) (r resp
 	return b.ownResponse(), nil
 }
 
-// fetchIfNewer fetches the cluster of a member that says that it knows a newer one. It asks at the address that it knows of
-// that member, because anybody may have said so.
+// fetchIfNewer fetches the configuration of a member whose hello announces a newer revision. It contacts the member
+// at its known address, because anyone could have sent the hello.
 func (b *bootstrap) fetchIfNewer(ctx context.Context, hello *helloMessage) {
 	b.mu.Lock()
-	fetch, newer := b.fetchConfig, b.cluster != nil && hello.View == b.cluster.ID && hello.Revision > b.cluster.Revision
+	fetch := b.fetchConfig
+	newer := b.cluster != nil && hello.View == b.cluster.ID && hello.Revision > b.cluster.Revision
 	b.mu.Unlock()
 	if fetch != nil && newer {
 		fetch(ctx, hello.ID)
 	}
 }
 
-// clusterRequest asks for a cluster. A node that knows only an older revision waits for the newer one, for revisionWaitTimeout
-// at the most.
+// clusterRequest requests the cluster configuration. If the node has an older revision than Revision, it waits up
+// to revisionWaitTimeout for a newer one before it responds.
 type clusterRequest struct {
 	Revision uint64 `json:"Revision"`
 }
 
-// revisionWaitTimeout leaves time for the answer before the other side gives up.
+// revisionWaitTimeout limits the wait for a revision. It leaves time to respond before the request times out.
 const revisionWaitTimeout = requestTimeout / 2
 
-// handleClusterRequest tells anyone who may reach the peer port which cluster the node belongs to.
+// handleClusterRequest returns the cluster configuration to any process that may connect to the peer port.
 func (b *bootstrap) handleClusterRequest(ctx context.Context, req clusterRequest) (response, error) {
 	b.awaitRevision(ctx, req.Revision)
 	r := b.ownResponse()
@@ -122,7 +127,8 @@ func (b *bootstrap) handleClusterRequest(ctx context.Context, req clusterRequest
 	return r, nil
 }
 
-// awaitRevision waits for a revision of the cluster.
+// awaitRevision waits until the node has at least the given revision, for up to revisionWaitTimeout. It returns
+// immediately if the cluster has not formed.
 func (b *bootstrap) awaitRevision(ctx context.Context, revision uint64) {
 	ctx, cancel := context.WithTimeout(ctx, revisionWaitTimeout)
 	defer cancel()
@@ -141,10 +147,10 @@ func (b *bootstrap) awaitRevision(ctx context.Context, revision uint64) {
 	}
 }
 
-// ownHello is what this node says of itself now.
+// ownHello returns the current hello message of this node.
 func (b *bootstrap) ownHello() helloMessage { return b.ownResponse().helloMessage }
 
-// ownResponse is its introduction with the cluster.
+// ownResponse returns this node's hello message together with its cluster configuration.
 func (b *bootstrap) ownResponse() response {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -155,19 +161,19 @@ func (b *bootstrap) ownResponse() response {
 	return response{helloMessage: hello, Cluster: b.cluster}
 }
 
-// proposedClusterID is the id of the cluster that the nodes heard would make; empty while one is missing.
-// a.mu is held.
+// proposedClusterID returns the ID of the existing cluster, or of the cluster that the nodes seen so far would
+// form. It returns "" while an initial node is missing. The caller must hold b.mu.
 func (b *bootstrap) proposedClusterID() string {
 	if b.cluster != nil {
 		return b.cluster.ID
 	}
-	if len(b.seen) < len(b.cfg.Initial) || b.cfg.isJoining() { // a node that joins never forms a cluster
+	if len(b.seen) < len(b.cfg.Initial) || b.cfg.isJoining() { // A joining node never forms a cluster.
 		return ""
 	}
 	return b.candidateCluster().ID
 }
 
-// candidateCluster is the cluster that the nodes heard would make. a.mu is held.
+// candidateCluster returns the cluster that the nodes seen so far would form. The caller must hold b.mu.
 func (b *bootstrap) candidateCluster() *Cluster {
 	members := make([]Member, 0, len(b.seen))
 	for _, m := range b.seen {
@@ -176,7 +182,8 @@ func (b *bootstrap) candidateCluster() *Cluster {
 	return newCluster(b.cfg, members)
 }
 
-// recordHello takes an introduction. The error is what the other node is told.
+// recordHello validates and stores a hello message, and forms the cluster if all nodes now agree. The error is sent
+// back to the other node.
 func (b *bootstrap) recordHello(hello *helloMessage) error {
 	id := hello.ID
 	if !validNodeID(id) || !validIncarnation(hello.Incarnation) {
@@ -192,7 +199,8 @@ func (b *bootstrap) recordHello(hello *helloMessage) error {
 	}
 	addr, ok := b.cfg.initialAddress(id)
 	if !ok {
-		return fmt.Errorf("node %q is not in the --initial-cluster list of node %q (%s)", id, b.self.ID, joinPeerIDs(b.cfg.Initial))
+		return fmt.Errorf("node %q is not in the --initial-cluster list of node %q (%s)",
+			id, b.self.ID, joinPeerIDs(b.cfg.Initial))
 	}
 	if err := b.checkCompatible(hello); err != nil {
 		b.finish(nil, err)
@@ -204,9 +212,9 @@ func (b *bootstrap) recordHello(hello *helloMessage) error {
 	return nil
 }
 
-// checkMember returns an error if a node does not belong to the cluster that has formed. One that has no cluster yet is let
-// pass: it learns of this one, and then asks whether it may join. One that knows a newer cluster may have become a
-// member in that. a.mu is held.
+// checkMember returns an error if the sender of hello does not belong to the existing cluster. A node without a
+// cluster is accepted, so that it can learn the configuration and ask to join. A node with a newer revision gets
+// errOutdated, because it may have become a member in that revision. The caller must hold b.mu.
 func (b *bootstrap) checkMember(hello *helloMessage) error {
 	err := b.cluster.checkIdentity(hello.ID, hello.Incarnation)
 	if err == nil || !hello.Formed {
@@ -218,11 +226,11 @@ func (b *bootstrap) checkMember(hello *helloMessage) error {
 	return err
 }
 
-// errOutdated is the answer of a node that knows an older cluster than the one that asks.
+// errOutdated is the response to an unknown node that has a newer revision of the configuration than this node.
 var errOutdated = errors.New("the node does not have the latest cluster configuration yet")
 
-// checkCompatible looks for what keeps this node from forming a cluster with another one. a.mu is
-// held.
+// checkCompatible returns an error if this node cannot form a cluster with the sender of hello. The caller must
+// hold b.mu.
 func (b *bootstrap) checkCompatible(hello *helloMessage) error {
 	if d := describeDifferences(b.cfg.sharedSettings(), hello.Settings); d != "" {
 		return fmt.Errorf("nodes %q and %q have conflicting cluster settings: %s; start all initial nodes with the same version and settings", b.self.ID, hello.ID, d)
@@ -234,7 +242,8 @@ func (b *bootstrap) checkCompatible(hello *helloMessage) error {
 	return nil
 }
 
-// processResponse uses what the node at p answered to this node's introduction.
+// processResponse handles the response of peer p to this node's hello. If p already has a cluster, this node takes
+// that configuration.
 func (b *bootstrap) processResponse(p Peer, resp *response) error {
 	if resp.ID != p.ID {
 		return b.fail(fmt.Errorf("the node at %s should be %q but is %q: check --initial-cluster", p.Addr, p.ID, resp.ID))
@@ -246,7 +255,7 @@ func (b *bootstrap) processResponse(p Peer, resp *response) error {
 	if err := c.validate("the cluster configuration from node " + string(p.ID)); err != nil {
 		return err
 	}
-	if c.hasMember(b.self) { // else it joins, and takes the cluster as it is
+	if c.hasMember(b.self) { // A node that is not yet a member accepts any settings.
 		if err := c.checkMatchesConfig(b.cfg); err != nil {
 			return b.fail(err)
 		}
@@ -257,7 +266,7 @@ func (b *bootstrap) processResponse(p Peer, resp *response) error {
 	return nil
 }
 
-// setCluster takes a newer cluster.
+// setCluster replaces the configuration with a newer one, and wakes the requests that wait for a revision.
 func (b *bootstrap) setCluster(c *Cluster) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -266,7 +275,7 @@ func (b *bootstrap) setCluster(c *Cluster) {
 	b.clusterChanged = make(chan struct{})
 }
 
-// formIfAgreed forms the cluster if all nodes heard the same. a.mu is held.
+// formIfAgreed forms the cluster if all initial nodes propose the same cluster ID. The caller must hold b.mu.
 func (b *bootstrap) formIfAgreed() {
 	id := b.proposedClusterID()
 	if id == "" {
@@ -282,7 +291,7 @@ func (b *bootstrap) formIfAgreed() {
 	b.finish(c, nil)
 }
 
-// fail ends the agreement, and returns why.
+// fail ends the bootstrap with err, and returns err.
 func (b *bootstrap) fail(err error) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -290,7 +299,7 @@ func (b *bootstrap) fail(err error) error {
 	return err
 }
 
-// finish sets the result. Only the first one counts. a.mu is held.
+// finish sets the result of the bootstrap, unless it is already set. The caller must hold b.mu.
 func (b *bootstrap) finish(c *Cluster, err error) {
 	if b.cluster == nil && b.err == nil {
 		b.cluster, b.err = c, err
@@ -298,22 +307,23 @@ func (b *bootstrap) finish(c *Cluster, err error) {
 	}
 }
 
-// sharedSettings are what all initial nodes must have in common.
+// sharedSettings are the settings that must be equal on all initial nodes.
 type sharedSettings struct {
 	Newest      format.Version `json:"Newest"`
 	Shards      int            `json:"Shards"`
 	InUse       int            `json:"InUse"`
 	Replicas    int            `json:"Replicas"`
 	RetentionMS int64          `json:"RetentionMS"`
-	Initial     []Peer         `json:"Initial"` // sorted by id
+	Initial     []Peer         `json:"Initial"` // Sorted by ID.
 }
 
 func (c Config) sharedSettings() sharedSettings {
-	sorted := slices.SortedFunc(slices.Values(c.Initial), func(a, b Peer) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	byID := func(a, b Peer) int { return strings.Compare(string(a.ID), string(b.ID)) }
+	sorted := slices.SortedFunc(slices.Values(c.Initial), byID)
 	return sharedSettings{c.Newest, c.Shards, c.inUse(), c.replicas(), c.Retention.Milliseconds(), sorted}
 }
 
-// describeDifferences names what the settings of two nodes differ in; empty: nothing.
+// describeDifferences lists the differences between the settings of two nodes. It returns "" if there are none.
 func describeDifferences(ours, theirs sharedSettings) string {
 	var all []string
 	differ := func(what string, a, b any) {

@@ -14,16 +14,17 @@ import (
 )
 
 const (
-	// helloRetryInterval is the time between two introductions to a node, requestTimeout
-	// bounds one.
+	// helloRetryInterval is the time between two attempts to contact a node while forming or joining a cluster.
 	helloRetryInterval = 200 * time.Millisecond
-	requestTimeout     = 2 * time.Second
 
-	// progressLogInterval is how often a node that waits for others says so.
+	// requestTimeout limits one request to another node.
+	requestTimeout = 2 * time.Second
+
+	// progressLogInterval is how often a node logs that it is still waiting for other nodes.
 	progressLogInterval = 5 * time.Second
 )
 
-// formCluster introduces this node to the other initial nodes until the agreement has a result.
+// formCluster exchanges hello messages with the other initial nodes until the bootstrap has a result or ctx ends.
 func (m *Formation) formCluster(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	missing := &unreachablePeers{nodes: make(map[shardrpc.NodeID]failedContact)}
@@ -44,7 +45,7 @@ func (m *Formation) formCluster(ctx context.Context) error {
 		case <-ctx.Done():
 			return fmt.Errorf("the cluster has not formed: %w: %s", context.Cause(ctx), missing.describe(m.cfg.Initial))
 		case <-ticker.C:
-			if m.discoverCluster(ctx) == nil { // it formed long ago, and the others of the list have left it
+			if m.discoverCluster(ctx) == nil { // The cluster may exist already, without the listed nodes.
 				return nil
 			}
 			m.log.Info("forming the cluster: " + missing.describe(m.cfg.Initial))
@@ -52,7 +53,7 @@ func (m *Formation) formCluster(ctx context.Context) error {
 	}
 }
 
-// helloUntilDone introduces this node to one other until the agreement has a result.
+// helloUntilDone sends hello messages to p until the bootstrap has a result or ctx ends.
 func (m *Formation) helloUntilDone(ctx context.Context, p Peer, missing *unreachablePeers) {
 	missing.recordAttempt(p.ID, errRequestTimeout)
 	for {
@@ -60,7 +61,7 @@ func (m *Formation) helloUntilDone(ctx context.Context, p Peer, missing *unreach
 		if err == nil {
 			err = m.bootstrap.processResponse(p, resp)
 		} else if ctx.Err() != nil {
-			return // what was noted before says more
+			return // Keep the previous error, which is more informative.
 		}
 		missing.recordAttempt(p.ID, err)
 		if rejection, ok := errors.AsType[*RefusedError](err); ok {
@@ -79,18 +80,19 @@ func (m *Formation) helloUntilDone(ctx context.Context, p Peer, missing *unreach
 	}
 }
 
-// unreachablePeers is which nodes have not been met yet, and why.
+// unreachablePeers records which initial nodes have not responded successfully yet, and why.
 type unreachablePeers struct {
 	mu    sync.Mutex
 	nodes map[shardrpc.NodeID]failedContact
 }
 
+// failedContact records since when attempts to contact a node have failed, and the latest error.
 type failedContact struct {
 	since time.Time
 	err   error
 }
 
-// recordAttempt keeps how the last attempt to meet a node ended.
+// recordAttempt records the result of an attempt to contact a node.
 func (m *unreachablePeers) recordAttempt(id shardrpc.NodeID, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -106,14 +108,15 @@ func (m *unreachablePeers) recordAttempt(id shardrpc.NodeID, err error) {
 	m.nodes[id] = a
 }
 
-// describe says which of the nodes are missing.
+// describe returns a message that says which of the nodes are unreachable, for how long and why.
 func (m *unreachablePeers) describe(nodes []Peer) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var parts []string
 	for _, p := range nodes {
 		if a, ok := m.nodes[p.ID]; ok {
-			parts = append(parts, fmt.Sprintf("waiting for %s at %s for %v: %v", p.ID, p.Addr, time.Since(a.since).Round(time.Second), a.err))
+			parts = append(parts, fmt.Sprintf("waiting for %s at %s for %v: %v",
+				p.ID, p.Addr, time.Since(a.since).Round(time.Second), a.err))
 		}
 	}
 	if len(parts) == 0 {
@@ -122,14 +125,14 @@ func (m *unreachablePeers) describe(nodes []Peer) string {
 	return strings.Join(parts, "; ")
 }
 
-// sendHello introduces this node to another one, once.
+// sendHello sends one hello message to p and returns the response.
 func (m *Formation) sendHello(ctx context.Context, p Peer) (*response, error) {
 	return callPeer(ctx, m.dialer, p, pathHello, m.bootstrap.ownHello())
 }
 
 var errRequestTimeout = fmt.Errorf("no response within %v", requestTimeout)
 
-// callPeer asks a node something, over a connection of its own. The error may be a RefusedError.
+// callPeer sends one request to p on a new connection. If p rejects the request, the error is a RejectedError.
 func callPeer(ctx context.Context, d Dialer, p Peer, path string, request any) (*response, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errRequestTimeout)
 	defer cancel()

@@ -14,77 +14,84 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// Op names a change of a cluster.
+// Op is the kind of a change to the cluster configuration.
 type Op string
 
-// The changes. Each may be repeated: what is so already stays as it is.
+// These are the kinds of change. Repeating a change that has taken effect does not change the configuration again,
+// except for a Handoff without a node.
 const (
-	Join            Op = "join"    // the member of the change becomes one, or is one and says in which zone it is now
-	Drain           Op = "drain"   // a node leads no shards any more
-	Undrain         Op = "undrain" // it leads again; also takes back Replace
-	Remove          Op = "remove"  // a node gives its replicas to others, and then leaves
-	Replace         Op = "replace" // a node has lost its data: an empty one of its name may take its place
-	Handoff         Op = "handoff" // another replica leads a shard
-	opFinishRemoval Op = "forget"  // a node that was removed has no replicas any more
-	NewSecret       Op = "secret"  // the hash secret is that of a backup, and the same shards are in use
-	Upgrade         Op = "upgrade" // a newer format is used, which all nodes know
-	Split           Op = "split"   // all shards sell
-	SetSales        Op = "sales"   // all sales are stopped, or resumed
-	SetReturns      Op = "returns" // units can be returned for another time, whatever the nodes' settings say
+	Join            Op = "join"    // Adds a member, or updates the zone of a member.
+	Drain           Op = "drain"   // Stops a node from leading shards.
+	Undrain         Op = "undrain" // Reverts Drain or Replace.
+	Remove          Op = "remove"  // Starts to move a node's replicas away so that it can leave.
+	Replace         Op = "replace" // Lets an empty node take over the ID of a node that lost its data.
+	Handoff         Op = "handoff" // Changes the preferred leader of a shard.
+	opFinishRemoval Op = "forget"  // Deletes a removed node that has no replicas left.
+	NewSecret       Op = "secret"  // Takes the hash secret and the active shards from a backup.
+	Upgrade         Op = "upgrade" // Switches to a newer format that all nodes support.
+	Split           Op = "split"   // Activates all shards.
+	SetSales        Op = "sales"   // Stops or resumes all sales.
+	SetReturns      Op = "returns" // Sets the return window, overriding the nodes' settings.
 
-	NewToken    Op = "new-token"    // there is a further token; another one of its name is in the way
-	SetToken    Op = "set-token"    // a token is as the change has it; without a hash it keeps its secret
-	RevokeToken Op = "revoke-token" // nobody gets in with it any more
+	NewToken    Op = "new-token"    // Creates an API token. The name must be unused.
+	SetToken    Op = "set-token"    // Creates or updates a token. An empty hash keeps the secret.
+	RevokeToken Op = "revoke-token" // Deletes a token.
 )
 
-// Change is one change of a cluster.
+// Change is a request to change the cluster configuration. Op determines which other fields are used.
 type Change struct {
-	Op      Op               `json:"Op"`
-	Node    shardrpc.NodeID  `json:"Node"`             // whom it is about; with Handoff who shall lead, empty: the next host
-	Shard   int              `json:"Shard"`            // with Handoff
-	Member  Member           `json:"Member"`           // with Join
-	Token   Token            `json:"Token"`            // with the changes of tokens; of RevokeToken its name is enough
-	Format  format.Version   `json:"Format"`           // with Upgrade
-	Stop    bool             `json:"Stop,omitzero"`    // with SetSales
-	Sales   Sales            `json:"Sales,omitzero"`   // with SetSales: since when, and by whom
-	Returns allocator.Millis `json:"Returns,omitzero"` // with SetReturns
-	secret  string           // with NewSecret; Ask does not send it
-	inUse   int              // nor these
-	split   bool
+	Op Op `json:"Op"`
+	// Node is the node to change. For Handoff, it is the new leader, or empty to choose the next host.
+	Node    shardrpc.NodeID  `json:"Node"`
+	Shard   int              `json:"Shard"`            // For Handoff.
+	Member  Member           `json:"Member"`           // For Join.
+	Token   Token            `json:"Token"`            // For token changes. RevokeToken needs only the name.
+	Format  format.Version   `json:"Format"`           // For Upgrade.
+	Stop    bool             `json:"Stop,omitzero"`    // For SetSales. False resumes sales.
+	Sales   Sales            `json:"Sales,omitzero"`   // For SetSales: the time and author of the change.
+	Returns allocator.Millis `json:"Returns,omitzero"` // For SetReturnWindow.
+	// secret, inUse and split are for SetHashSecret. They are never sent to other nodes.
+	secret string
+	inUse  int
+	split  bool
 
-	// Key is the idempotency key of the request, or empty. It is ignored before format 6.
+	// IdempotencyKey identifies the request across retries. It may be empty, and is ignored before format 6.
 	Key string `json:"Key,omitzero"`
-	// IfSalesVersion makes SetSales conditional on Sales.Version, unless it is 0. It is ignored before format 6.
+	// IfSalesVersion makes SetSales conditional on SalesState.Version, unless it is 0. It is ignored before format
+	// 6.
 	IfSalesVersion uint64 `json:"IfSalesVersion,omitzero"`
 }
 
-// Forget is the last change of a node that was removed.
+// FinishRemovalChange returns the change that deletes a removed node from the configuration, once the node has no
+// replicas left.
 func Forget(id shardrpc.NodeID) Change { return Change{Op: opFinishRemoval, Node: id} }
 
-// Rekey has keys, buyers and ids hashed with another secret, and so many shards in use or split, as in a backup.
+// HashSecretChange returns the change that a restore uses to take over the settings of a backup: the secret for
+// hashing idempotency keys, buyers and IDs, the number of anchor shards, and whether the cluster was split.
 func Rekey(secret [hashSecretBytes]byte, inUse int, split bool) Change {
 	return Change{Op: NewSecret, secret: hex.EncodeToString(secret[:]), inUse: inUse, split: split}
 }
 
-// RefusedError says why a change can't work, and what to do.
+// RejectedError reports that a request is invalid and must not be retried unchanged. Reason says why, and what to
+// do.
 type RefusedError struct {
 	Reason  string `json:"Reason"`
-	Unknown bool   `json:"Unknown"` // there is no such node or shard
+	Unknown bool   `json:"Unknown"` // The node, shard or token does not exist.
 
 	// Outdated reports that Change.IfSalesVersion did not match.
 	Outdated bool `json:"Outdated,omitzero"`
 }
 
-// Error gives the reason.
+// Error returns the reason.
 func (e *RefusedError) Error() string { return e.Reason }
 
-// Refuse makes a RefusedError.
+// Reject returns a RejectedError with a formatted reason.
 func Refuse(format string, args ...any) error {
 	return &RefusedError{Reason: fmt.Sprintf(format, args...)}
 }
 
-// Changed gives the cluster after a change: the same one if there is nothing to change. The error is
-// a RefusedError.
+// ApplyChange returns the configuration that results from a change, and does not modify c. It returns c itself if
+// nothing changes. Any error is a RejectedError.
 func (c *Cluster) Changed(change Change) (*Cluster, error) {
 	next, err := c.apply(change)
 	if err != nil || c.Format < format.Rules {
@@ -115,7 +122,10 @@ func (c *Cluster) apply(change Change) (*Cluster, error) {
 	}
 	m, ok := c.Member(change.Node)
 	if !ok {
-		return nil, &RefusedError{Unknown: true, Reason: fmt.Sprintf("node %q is not in the cluster (members: %s)", change.Node, joinMemberNames(c.Members))}
+		return nil, &RefusedError{
+			Unknown: true,
+			Reason:  fmt.Sprintf("node %q is not in the cluster (members: %s)", change.Node, joinMemberNames(c.Members)),
+		}
 	}
 	if m.State == Leaving && change.Op != Remove && change.Op != opFinishRemoval {
 		return nil, Refuse("node %s is being removed", m.ID)
@@ -135,7 +145,8 @@ func (c *Cluster) apply(change Change) (*Cluster, error) {
 	return nil, Refuse("this version does not support the cluster change %q", change.Op)
 }
 
-// nextRevision is the cluster with other members, sorted by id.
+// nextRevision returns a shallow copy of c with the next revision number and the given members, which must be
+// sorted by ID.
 func (c *Cluster) nextRevision(members []Member) *Cluster {
 	next := *c
 	next.Revision++
@@ -143,9 +154,12 @@ func (c *Cluster) nextRevision(members []Member) *Cluster {
 	return &next
 }
 
+// withHashSecret applies a SetHashSecret change. A change from another process has no effect, because the secret is
+// not sent.
 func (c *Cluster) withHashSecret(change Change) *Cluster {
 	inUse := cmp.Or(change.inUse, c.Shards)
-	if change.secret == "" || change.secret == c.HashSecret && inUse == c.Used() && change.split == c.Split { // it is not sent: another process can't change it
+	unchanged := change.secret == c.HashSecret && inUse == c.Used() && change.split == c.Split
+	if change.secret == "" || unchanged {
 		return c
 	}
 	next := c.nextRevision(c.Members)
@@ -156,7 +170,7 @@ func (c *Cluster) withHashSecret(change Change) *Cluster {
 	return next
 }
 
-// withAllShardsActive has all shards sell, once and for ever.
+// withAllShardsActive applies a Split change, which cannot be undone.
 func (c *Cluster) withAllShardsActive() (*Cluster, error) {
 	switch {
 	case c.Split:
@@ -171,13 +185,13 @@ func (c *Cluster) withAllShardsActive() (*Cluster, error) {
 	return next, nil
 }
 
-// Sales is the last time that all sales were stopped or resumed.
+// SalesState records whether all sales are stopped, and when and by whom that was last changed.
 type Sales struct {
 	Turn  allocator.SalesTurn `json:"turn"`
 	Since time.Time           `json:"since"`
 	By    string              `json:"by"`
 
-	// Requests counts the requests to stop or resume sales since format 6, including those that had no effect.
+	// RequestCount counts the requests to stop or resume sales since format 6, including those that had no effect.
 	Requests uint64 `json:"requests,omitzero"`
 }
 
@@ -186,7 +200,8 @@ func (c *Cluster) withSalesState(change Change) *Cluster {
 		return c
 	}
 	next := c.nextRevision(c.Members)
-	next.Sales, next.Sales.Turn = change.Sales, c.Sales.Turn+1
+	next.Sales = change.Sales
+	next.Sales.Turn = c.Sales.Turn + 1
 	return next
 }
 
@@ -202,7 +217,8 @@ func (c *Cluster) withReturnWindow(window allocator.Millis) (*Cluster, error) {
 	return next, nil
 }
 
-// withFormat never goes back: there is data in the format that is used.
+// withFormat applies an Upgrade change. It never lowers the format, because data in the current format already
+// exists.
 func (c *Cluster) withFormat(to format.Version) *Cluster {
 	if to <= c.Format {
 		return c
@@ -220,7 +236,7 @@ func (c *Cluster) withMemberState(m Member, s State) *Cluster {
 	return c.withMember(m)
 }
 
-// withMember adds a member, or replaces the one of the same name.
+// withMember returns the next revision, in which m is added or replaces the member with the same ID.
 func (c *Cluster) withMember(m Member) *Cluster {
 	members := slices.Clone(c.Members)
 	i, found := slices.BinarySearchFunc(members, m, func(a, b Member) int { return strings.Compare(string(a.ID), string(b.ID)) })
@@ -240,7 +256,7 @@ func (c *Cluster) withJoinedMember(m Member) (*Cluster, error) {
 	if c.hasMember(m) {
 		return c.withMemberZone(m)
 	}
-	if err := c.checkIdentity(m.ID, m.Incarnation); err == nil { // it takes the place of a lost one, with its replicas
+	if err := c.checkIdentity(m.ID, m.Incarnation); err == nil { // m replaces a lost node and inherits its replicas.
 		return c.withMember(m), nil
 	} else if _, known := c.Member(m.ID); known {
 		return nil, &RefusedError{Reason: err.Error()}
@@ -248,7 +264,7 @@ func (c *Cluster) withJoinedMember(m Member) (*Cluster, error) {
 	return c.replanIfEnoughNodes(c.withMember(m))
 }
 
-// withMemberZone changes the zone of a member, and nothing else that is known of it.
+// withMemberZone updates the zone of an existing member, and ignores the other fields of m.
 func (c *Cluster) withMemberZone(m Member) (*Cluster, error) {
 	known, _ := c.Member(m.ID)
 	if known.Zone == m.Zone {
@@ -258,8 +274,9 @@ func (c *Cluster) withMemberZone(m Member) (*Cluster, error) {
 	return c.replanIfEnoughNodes(c.withMember(known))
 }
 
-// replanIfEnoughNodes places the replicas anew once there is a node for each replica that a shard shall have. Until then all stay:
-// on more nodes, without more replicas, there would only be more that can fail.
+// replanIfEnoughNodes calls replan if there are enough nodes for the configured number of replicas. Until then, the
+// replicas stay where they are, because spreading them over more nodes without adding replicas only adds points of
+// failure.
 func (c *Cluster) replanIfEnoughNodes(next *Cluster) (*Cluster, error) {
 	if len(placementNodes(next.Members)) < c.Replicas {
 		return next, nil
@@ -267,7 +284,7 @@ func (c *Cluster) replanIfEnoughNodes(next *Cluster) (*Cluster, error) {
 	return c.replan(next)
 }
 
-// replan places the replicas anew after a change, unless there was none.
+// replan recomputes the replica placement of next, which is a successor of c. It does nothing if next is c itself.
 func (c *Cluster) replan(next *Cluster) (*Cluster, error) {
 	if next == c {
 		return c, nil
@@ -302,10 +319,14 @@ func (c *Cluster) withoutMember(m Member) (*Cluster, error) {
 	return c.nextRevision(slices.DeleteFunc(slices.Clone(c.Members), func(o Member) bool { return o.ID == m.ID })), nil
 }
 
-// withPreferredLeader has a shard led by one of its hosts: the first one of its row.
+// withPreferredLeader makes the node to the preferred leader of a shard, by moving it to the front of the shard's
+// hosts. If to is empty, it picks the next host that is serving.
 func (c *Cluster) withPreferredLeader(shard int, to shardrpc.NodeID) (*Cluster, error) {
 	if shard < 0 || shard >= c.Shards {
-		return nil, &RefusedError{Unknown: true, Reason: fmt.Sprintf("shard %d does not exist: the cluster has shards 0 to %d", shard, c.Shards-1)}
+		return nil, &RefusedError{
+			Unknown: true,
+			Reason:  fmt.Sprintf("shard %d does not exist: the cluster has shards 0 to %d", shard, c.Shards-1),
+		}
 	}
 	hosts := slices.Clone(c.Hosts[shard])
 	i := slices.IndexFunc(hosts, func(h string) bool {
@@ -314,7 +335,8 @@ func (c *Cluster) withPreferredLeader(shard int, to shardrpc.NodeID) (*Cluster, 
 	})
 	switch {
 	case i < 0:
-		return nil, Refuse("cannot transfer leadership of shard %d: the new leader must be a node that hosts a replica (%s) and is not drained", shard, strings.Join(hosts, ", "))
+		return nil, Refuse("cannot transfer leadership of shard %d: the new leader must be a node that hosts a replica (%s) and is not drained",
+			shard, strings.Join(hosts, ", "))
 	case i == 0:
 		return c, nil
 	}

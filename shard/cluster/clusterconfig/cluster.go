@@ -20,14 +20,14 @@ import (
 )
 
 const (
-	// clusterIDBytes is enough for random clusters never to have the same id, and short
-	// enough to be read out.
+	// clusterIDBytes is the length of a cluster ID. It is long enough to avoid collisions, and short enough to read
+	// aloud.
 	clusterIDBytes = 16
 	// hashSecretBytes is the key length of SipHash-128.
 	hashSecretBytes = clusterIDBytes
 
-	// maxExpiriesPerBatch bounds the reservations that one batch expires, so that a
-	// batch takes milliseconds at most.
+	// maxExpiriesPerBatch limits how many reservations one log entry expires, so that applying the entry takes at
+	// most milliseconds.
 	maxExpiriesPerBatch = 1024
 )
 
@@ -37,78 +37,86 @@ type Peer struct {
 	Addr string          `json:"Addr"`
 }
 
-// String gives the peer as --initial-cluster spells it.
+// String formats the peer as ID=ADDR, as in --initial-cluster.
 func (p Peer) String() string { return string(p.ID) + "=" + p.Addr }
 
-// Member is a node as the cluster knows it.
+// Member is a node's entry in the cluster configuration.
 type Member struct {
-	ID          shardrpc.NodeID `json:"id"`
-	Incarnation string          `json:"incarnation"` // of its data directory; secret but for its beginning
-	Address     string          `json:"address"`     // of its peer port when it became a member
-	Zone        string          `json:"zone,omitempty"`
-	State       State           `json:"state,omitempty"`
+	ID shardrpc.NodeID `json:"id"`
+	// Incarnation is the random ID of the node's data directory. Only ShortIncarnation may be shown, and the rest
+	// is secret.
+	Incarnation string `json:"incarnation"`
+	Address     string `json:"address"` // The peer address at the time of joining.
+	Zone        string `json:"zone,omitempty"`
+	State       State  `json:"state,omitempty"`
 }
 
-// State is what was decided about a member.
+// State is the administrative state of a member.
 type State string
 
-// States.
+// These are the states of a member.
 const (
-	Serving State = ""        // it hosts and leads shards
-	Drained State = "drained" // it leads none
-	Leaving State = "leaving" // it is a member until no shard has a replica there
-	Lost    State = "lost"    // its data is gone: a new node of the same name may take its place
+	Serving State = ""        // The node hosts and leads shards.
+	Drained State = "drained" // The node hosts shards but does not lead them.
+	Leaving State = "leaving" // The node is removed once its replicas have moved away.
+	Lost    State = "lost"    // The node's data is gone, and a new node may take over its ID.
 )
 
-// ShortIncarnation is the part of the incarnation that is no secret. It tells a node from one
-// that lost its data directory and has the same name.
+// ShortIncarnation returns the public prefix of the incarnation. It distinguishes a node from an earlier node with
+// the same ID that lost its data directory.
 func (m Member) ShortIncarnation() string { return m.Incarnation[:shortIncarnationLen] }
 
-// Server names the node's replicas in Raft, and its end of connections: node id, dot, the first digits of
-// the incarnation. A node that lost its disk comes back under another name, so
-// that votes and acknowledgements of its former life can't be counted for it.
+// ServerID returns the ID that the node uses in Raft and on peer connections: the node ID, a dot and the short
+// incarnation. A node that lost its disk returns with a different server ID, so its earlier votes and
+// acknowledgments are not attributed to it.
 //
-// It also stands where Raft wants an address. Addresses are looked up when a
-// connection is made, so a node may move without a change to any log.
+// The server ID also serves as the Raft address. The network address is looked up on each dial, so a node can move
+// without a change to any log.
 func (m Member) Server() string { return string(m.ID) + "." + m.ShortIncarnation() }
 
-// NodeOf gives the node of a server; empty for an empty name.
+// NodeOf returns the node ID that is part of a server ID. It returns "" for an empty server ID.
 func NodeOf[S ~string](server S) shardrpc.NodeID {
 	node, _, _ := strings.Cut(string(server), ".")
 	return shardrpc.NodeID(node)
 }
 
-// Cluster is what the nodes of a cluster have agreed on. A value does not change: change.go makes
-// the next one. The log of shard 0 has the newest, as its record, unless it is the first.
+// Cluster is one revision of the cluster configuration. It is immutable, and ApplyChange derives the next revision.
+// The latest revision is stored in the log of shard 0. Revision 0 is stored only in the data directories.
 type Cluster struct {
-	Format      format.Version  `json:"format"` // that its nodes write, and all know
-	ID          string          `json:"cluster_id"`
-	Revision    uint64          `json:"revision"` // how often it was changed since it formed
-	Shards      int             `json:"shards"`
-	InUse       int             `json:"in_use,omitempty"`  // so many of them have stock, the first ones; 0: all
-	Split       bool            `json:"split,omitempty"`   // all have had it since then
-	Founded     int             `json:"founded,omitempty"` // InUse until a restore changed it; 0: none has. Logs begin with it
-	Replicas    int             `json:"replicas"`          // wanted of each shard; fewer while there are fewer nodes
+	Format   format.Version `json:"format"` // The format that all nodes write.
+	ID       string         `json:"cluster_id"`
+	Revision uint64         `json:"revision"` // The number of changes since the cluster formed.
+	Shards   int            `json:"shards"`
+	// InUse is the number of anchor shards, which are the shards with the lowest IDs. 0 means all shards.
+	InUse int  `json:"in_use,omitempty"`
+	Split bool `json:"split,omitempty"` // Split is true once all shards have been activated.
+	// InitialInUse is the original number of anchor shards if a restore has changed it, and otherwise 0. Replaying
+	// a log from its start needs the original number.
+	Founded int `json:"founded,omitempty"`
+	// Replicas is the target number of replicas per shard. A cluster with fewer nodes has fewer replicas.
+	Replicas    int             `json:"replicas"`
 	RetentionMS int64           `json:"retention_ms"`
 	HashSecret  string          `json:"hash_secret"`
-	Members     []Member        `json:"members"`             // sorted by id
-	Hosts       placement.Table `json:"hosts"`               // where replicas shall be, by shard
-	Tokens      []Token         `json:"tokens,omitempty"`    // sorted by name
-	Sales       Sales           `json:"sales,omitzero"`      // from format 5 on
-	ReturnsMS   int64           `json:"returns_ms,omitzero"` // from format 5 on; 0: the nodes' settings say it
-	Formed      time.Time       `json:"formed"`
+	Members     []Member        `json:"members"`          // Sorted by ID.
+	Hosts       placement.Table `json:"hosts"`            // The assigned nodes of each shard.
+	Tokens      []Token         `json:"tokens,omitempty"` // Sorted by name.
+	Sales       Sales           `json:"sales,omitzero"`   // Used from format 5 on.
+	// ReturnWindowMS is used from format 5 on. If it is 0, the nodes' own settings apply.
+	ReturnsMS int64     `json:"returns_ms,omitzero"`
+	Formed    time.Time `json:"formed"`
 
-	// Requests has the IDs of the latest changes that had an idempotency key, oldest first. It is used from format 6 on.
+	// RequestIDs has the IDs of the latest changes that had an idempotency key, oldest first. It is used from
+	// format 6 on.
 	Requests []string `json:"requests,omitempty"`
 }
 
-// newCluster is the cluster that members make. Every node that knows the same members computes
-// the same id, secret and hosts.
+// newCluster returns the first configuration of a cluster with the given members. Every node that knows the same
+// members computes the same ID, secret and placement.
 func newCluster(cfg Config, members []Member) *Cluster {
 	members = slices.Clone(members)
 	slices.SortFunc(members, func(a, b Member) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	replicas := cfg.replicas()
-	// It can't fail: the configuration was validated.
+	// Plan cannot fail, because cfg has been validated.
 	hosts, _ := placement.Plan(placementNodes(members), min(replicas, len(members)), make(placement.Table, cfg.Shards))
 	return &Cluster{
 		Hosts:       hosts,
@@ -123,13 +131,13 @@ func newCluster(cfg Config, members []Member) *Cluster {
 	}
 }
 
-// What the hashes of the members are for. The id is public, and must not reveal the secret.
+// These prefixes separate the two hashes of the members. The cluster ID is public and must not reveal the secret.
 const (
 	idPurpose     = "stockade cluster id"
 	secretPurpose = "stockade hash secret"
 )
 
-// hashMembers is a hash of what the members said of themselves, in hex.
+// hashMembers returns a hex-encoded hash of purpose and the IDs, incarnations and zones of the members.
 func hashMembers(purpose string, members []Member) string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%s\x00", purpose)
@@ -139,7 +147,7 @@ func hashMembers(purpose string, members []Member) string {
 	return hex.EncodeToString(h.Sum(nil)[:clusterIDBytes])
 }
 
-// Member finds a node.
+// Member returns the member with the given ID, and whether it exists.
 func (c *Cluster) Member(id shardrpc.NodeID) (Member, bool) {
 	for _, m := range c.Members {
 		if m.ID == id {
@@ -149,7 +157,8 @@ func (c *Cluster) Member(id shardrpc.NodeID) (Member, bool) {
 	return Member{}, false
 }
 
-// Servers names the replicas that a shard shall have; the first one shall lead.
+// ServerIDs returns the Raft server IDs of the replicas that are assigned to a shard. The first is the preferred
+// leader.
 func (c *Cluster) Servers(shard allocator.ShardID) (names []string) {
 	for _, host := range c.Hosts[shard] {
 		m, _ := c.Member(shardrpc.NodeID(host))
@@ -158,24 +167,32 @@ func (c *Cluster) Servers(shard allocator.ShardID) (names []string) {
 	return names
 }
 
-// Allocator is the configuration of a shard's state machine, the same on all replicas.
+// LedgerConfig returns the configuration of a shard's ledger, which is the same on all replicas.
 func (c *Cluster) Allocator(shard allocator.ShardID) ledger.Config {
-	return ledger.Config{Shard: shard, Shards: c.Shards, InUse: c.UsedFirst(), Retention: allocator.Millis(c.RetentionMS), ExpiryPerStamp: maxExpiriesPerBatch}
+	return ledger.Config{
+		Shard:          shard,
+		Shards:         c.Shards,
+		InUse:          c.UsedFirst(),
+		Retention:      allocator.Millis(c.RetentionMS),
+		ExpiryPerStamp: maxExpiriesPerBatch,
+	}
 }
 
-// Secret is the key of the hashes that all nodes and routers must agree on.
+// Secret returns the key that all nodes and routers use to hash idempotency keys, buyers and IDs.
 func (c *Cluster) Secret() (key [hashSecretBytes]byte) {
-	_, _ = hex.Decode(key[:], []byte(c.HashSecret)) // check has verified its form
+	_, _ = hex.Decode(key[:], []byte(c.HashSecret)) // validate has checked the encoding.
 	return key
 }
 
-// Retention is how long a finished reservation answers for its key.
+// Retention returns the retention period of ended reservations.
 func (c *Cluster) Retention() time.Duration { return time.Duration(c.RetentionMS) * time.Millisecond }
 
-// Used is how many shards anchor SKUs, the first ones. All others have no stock unless the cluster was split.
+// AnchorShards returns the number of shards that can be the anchor of a SKU. They are the shards with the lowest
+// IDs. The other shards have no stock unless the cluster was split.
 func (c *Cluster) Used() int { return cmp.Or(c.InUse, c.Shards) }
 
-// Selling is how many shards decide reservations: those in use, and all since a split.
+// ActiveShards returns the number of shards that process reservations. These are the anchor shards, or all shards
+// after a split.
 func (c *Cluster) Selling() int {
 	if c.Split {
 		return c.Shards
@@ -183,17 +200,18 @@ func (c *Cluster) Selling() int {
 	return c.Used()
 }
 
-// UsedFirst is how many shards anchored SKUs when the cluster formed.
+// InitialAnchorShards returns the number of anchor shards at the time the cluster formed.
 func (c *Cluster) UsedFirst() int { return cmp.Or(c.Founded, c.Used()) }
 
-// Settings describes the cluster's fixed settings. Do not reword the result: nodes exchange it through gossip as their
-// fingerprint, and reject a node whose fingerprint differs. A new wording would split the gossip in a rolling upgrade.
+// SettingsFingerprint describes the cluster's fixed settings. Do not reword the result. Nodes exchange it through
+// gossip and reject a node whose fingerprint differs, so a new wording would partition the gossip in a rolling
+// upgrade.
 func (c *Cluster) Settings() string {
 	return fmt.Sprintf("%d shards, a retention of %v", c.Shards, c.Retention())
 }
 
-// Peers are the members with their addresses: those in known, else those of when they became
-// members.
+// Peers returns the members with their peer addresses. An address in known takes precedence over the address that a
+// member had when it joined.
 func (c *Cluster) Peers(known []Peer) []Peer {
 	peers := make([]Peer, len(c.Members))
 	for i, m := range c.Members {
@@ -207,7 +225,7 @@ func (c *Cluster) Peers(known []Peer) []Peer {
 	return peers
 }
 
-// placementNodes are the members that shall have replicas.
+// placementNodes returns the members that may host replicas, which are all that are not leaving.
 func placementNodes(members []Member) []placement.Node {
 	var nodes []placement.Node
 	for _, m := range members {
@@ -228,7 +246,7 @@ func memberNames(members []Member) []string {
 
 func joinMemberNames(members []Member) string { return strings.Join(memberNames(members), ", ") }
 
-// Parse reads a cluster from the record of shard 0, or from another node, and checks it.
+// Parse decodes and validates a configuration that Encode produced. source names its origin in error messages.
 func Parse(content []byte, source string) (*Cluster, error) {
 	c := new(Cluster)
 	if err := json.Unmarshal(content, c); err != nil {
@@ -237,14 +255,14 @@ func Parse(content []byte, source string) (*Cluster, error) {
 	return c, c.validate(source)
 }
 
-// Record is the cluster as Parse reads it.
+// Encode returns the configuration as JSON, in the form that Parse reads.
 func (c *Cluster) Record() []byte {
-	b, _ := json.Marshal(c) // it has nothing that can't be written
+	b, _ := json.Marshal(c) // All fields can be marshaled.
 	return b
 }
 
-// validate returns an error if a cluster that was read from where is invalid. That may be another
-// machine, so each number is checked before it is used.
+// validate returns an error if the configuration is invalid. It may come from another machine, so every number is
+// checked before use. source names its origin in error messages.
 func (c *Cluster) validate(source string) error {
 	const remedy = "copy cluster.json from another node of the cluster"
 	switch {
@@ -252,11 +270,14 @@ func (c *Cluster) validate(source string) error {
 		return fmt.Errorf("%s is corrupt: the format version is missing; %s", source, remedy)
 	case !validHash(c.ID), !validHash(c.HashSecret):
 		return fmt.Errorf("%s is corrupt: the cluster ID is invalid; %s", source, remedy)
-	case c.Shards < 1 || c.Shards > allocator.MaxShards, c.Replicas < 1 || c.Replicas > MaxReplicas, c.RetentionMS < 1, c.RetentionMS > math.MaxInt64/int64(time.Millisecond):
+	case c.Shards < 1 || c.Shards > allocator.MaxShards,
+		c.Replicas < 1 || c.Replicas > MaxReplicas,
+		c.RetentionMS < 1 || c.RetentionMS > math.MaxInt64/int64(time.Millisecond):
 		return fmt.Errorf("%s is corrupt: invalid settings (%d shards, %d replicas per shard, retention period %d ms); %s",
 			source, c.Shards, c.Replicas, c.RetentionMS, remedy)
 	case min(c.InUse, c.Founded) < 0, max(c.InUse, c.Founded) > c.Shards:
-		return fmt.Errorf("%s is corrupt: invalid number of active shards (%d of %d); %s", source, max(c.InUse, c.Founded), c.Shards, remedy)
+		return fmt.Errorf("%s is corrupt: invalid number of active shards (%d of %d); %s",
+			source, max(c.InUse, c.Founded), c.Shards, remedy)
 	case !validMembers(c.Members):
 		return fmt.Errorf("%s is corrupt: a member has an invalid ID or incarnation; %s", source, remedy)
 	case !c.validHosts():
@@ -296,7 +317,8 @@ func (c *Cluster) validHosts() bool {
 	return len(c.Hosts) == c.Shards
 }
 
-// checkIdentity reports whether a node with this identity is a member, or may take the place of one.
+// checkIdentity returns an error unless the node with this ID and incarnation is a member, or may replace a lost
+// member.
 func (c *Cluster) checkIdentity(id shardrpc.NodeID, incarnation string) error {
 	m, ok := c.Member(id)
 	if !ok {
@@ -311,10 +333,10 @@ func (c *Cluster) checkIdentity(id shardrpc.NodeID, incarnation string) error {
 	return nil
 }
 
-// ErrRemoved: the node was a member of its cluster, and is none any more.
+// ErrRemoved means that the node is no longer a member of its cluster.
 var ErrRemoved = errors.New("its data directory can no longer be used; start it with an empty data directory to join as a new node")
 
-// removalError is why a node that was a member can't go on.
+// removalError returns an ErrRemoved that says whether the node was removed or replaced.
 func (c *Cluster) removalError(id shardrpc.NodeID) error {
 	why := "was removed from"
 	if _, ok := c.Member(id); ok {
@@ -323,7 +345,8 @@ func (c *Cluster) removalError(id shardrpc.NodeID) error {
 	return fmt.Errorf("node %q %s cluster %s: %w", id, why, c.ID, ErrRemoved)
 }
 
-// checkFormatSupported returns an error if a node that knows the formats up to newest can't be part of the cluster.
+// checkFormatSupported returns an error if the cluster's format is newer than newest, the newest format that a node
+// supports.
 func (c *Cluster) checkFormatSupported(newest format.Version) error {
 	if c.Format <= newest {
 		return nil
@@ -331,38 +354,45 @@ func (c *Cluster) checkFormatSupported(newest format.Version) error {
 	return fmt.Errorf("cluster %s uses format %d, but this version of Stockade supports formats up to %d: run the same version as the other nodes", c.ID, c.Format, newest)
 }
 
-// hasMember reports whether exactly this node is a member.
+// hasMember reports whether a member has the same ID and incarnation as self.
 func (c *Cluster) hasMember(self Member) bool {
 	m, ok := c.Member(self.ID)
 	return ok && m.Incarnation == self.Incarnation
 }
 
-// checkMatchesConfig compares the cluster with what a start asks for. Addresses may have changed.
+// checkMatchesConfig returns an error if the node's startup configuration contradicts the cluster. Addresses may
+// differ.
 func (c *Cluster) checkMatchesConfig(cfg Config) error {
 	if err := c.checkFormatSupported(cfg.Newest); err != nil {
 		return err
 	}
 	if cfg.Shards != c.Shards {
-		return fmt.Errorf("cluster %s has %d shards, but this node is configured for %d: start with --shards %d", c.ID, c.Shards, cfg.Shards, c.Shards)
+		return fmt.Errorf("cluster %s has %d shards, but this node is configured for %d: start with --shards %d",
+			c.ID, c.Shards, cfg.Shards, c.Shards)
 	}
 	if cfg.Retention.Milliseconds() != c.RetentionMS {
 		return fmt.Errorf("cluster %s was created with a retention period of %v, but this node is configured for %v: the retention period cannot be changed; start with --retention %[2]v",
 			c.ID, c.Retention(), cfg.Retention)
 	}
 	if cfg.Replicas != 0 && cfg.Replicas != c.Replicas {
-		return fmt.Errorf("cluster %s was created with %d replicas per shard, but this node is configured for %d: use the original value", c.ID, c.Replicas, cfg.Replicas)
+		return fmt.Errorf("cluster %s was created with %d replicas per shard, but this node is configured for %d: use the original value",
+			c.ID, c.Replicas, cfg.Replicas)
 	}
-	if len(cfg.Initial) == 0 || c.Revision > 0 { // others have come and gone since
+	if len(cfg.Initial) == 0 || c.Revision > 0 { // After a change, the members may differ.
 		return nil
 	}
-	if len(cfg.Initial) != len(c.Members) || slices.ContainsFunc(cfg.Initial, func(p Peer) bool { _, ok := c.Member(p.ID); return !ok }) {
+	isNotMember := func(p Peer) bool {
+		_, ok := c.Member(p.ID)
+		return !ok
+	}
+	if len(cfg.Initial) != len(c.Members) || slices.ContainsFunc(cfg.Initial, isNotMember) {
 		return fmt.Errorf("cluster %s was formed by %s, but --initial-cluster lists %s: list the original IDs, or omit --initial-cluster",
 			c.ID, joinMemberNames(c.Members), joinPeerIDs(cfg.Initial))
 	}
 	return nil
 }
 
-// joinPeerIDs names peers for a message.
+// joinPeerIDs returns the IDs of the peers as a comma-separated list.
 func joinPeerIDs(peers []Peer) string {
 	all := make([]string, len(peers))
 	for i, p := range peers {

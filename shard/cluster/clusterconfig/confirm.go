@@ -11,23 +11,24 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// The time between two attempts to ask a node that does not answer grows from the first to
-// the second.
+// ConfirmMembership retries an unresponsive node with an exponential backoff between these limits.
 const (
 	confirmRetryInterval    = 200 * time.Millisecond
 	maxConfirmRetryInterval = 5 * time.Second
 )
 
-// errOtherCluster is why a node does not accept this one.
+// errOtherCluster means that a peer belongs to a different cluster than this node.
 var errOtherCluster = errors.New("it belongs to another cluster")
 
-// Confirm asks the other members of a cluster that formed before this start whether they
-// accept this node. It returns when all have answered or ctx ends. The error says that more
-// than half refuse: then this is the data directory of another cluster, or one that was
-// replaced. A single one that refuses may itself be wrong.
+// ConfirmMembership asks the other members whether they accept this node. It does nothing on the first start. It
+// returns when all members have responded or ctx ends.
 //
-// Nothing depends on the answer: nodes of different clusters refuse each other's connections
-// anyway. But a node that nobody talks to should end and say why.
+// It returns an error if more than half of the other members reject the node. The data directory then belongs to
+// another cluster or to a replaced node. A rejection by a minority is ignored, because those members may be the
+// misconfigured ones.
+//
+// Safety does not depend on this check, because nodes of different clusters reject each other's connections anyway.
+// Its purpose is that an isolated node exits with a clear error.
 func (m *Formation) Confirm(ctx context.Context) error {
 	if !m.wasFormed {
 		return nil
@@ -37,7 +38,7 @@ func (m *Formation) Confirm(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var mu sync.Mutex
-	rejection := 0
+	rejections := 0
 	var requests sync.WaitGroup
 	for _, p := range others {
 		requests.Go(func() {
@@ -47,7 +48,8 @@ func (m *Formation) Confirm(ctx context.Context) error {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if rejection++; 2*rejection > len(others) {
+			rejections++
+			if 2*rejections > len(others) {
 				cancel(fmt.Errorf("the other nodes rejected data directory %s, which belongs to cluster %s: node %s at %s: %w",
 					m.cfg.DataDir, cluster.ID, p.ID, p.Addr, err))
 			}
@@ -60,7 +62,8 @@ func (m *Formation) Confirm(ctx context.Context) error {
 	return nil
 }
 
-// confirmWithPeer asks one node until it answers or ctx ends. The error is its refusal.
+// confirmWithPeer sends hello messages to p until p responds or ctx ends. It returns an error only if p rejects
+// this node or belongs to another cluster.
 func (m *Formation) confirmWithPeer(ctx context.Context, cluster string, p Peer) error {
 	pause := confirmRetryInterval
 	for {
@@ -82,8 +85,8 @@ func (m *Formation) confirmWithPeer(ctx context.Context, cluster string, p Peer)
 	}
 }
 
-// checkSameCluster refuses the answer of a node that belongs to another cluster. One that has no
-// cluster yet, or one that this version can't read, proves nothing.
+// checkSameCluster returns an error if resp shows that the node id belongs to another cluster. A missing or invalid
+// configuration proves nothing, and causes no error.
 func checkSameCluster(cluster string, id shardrpc.NodeID, resp *response) error {
 	if c := resp.Cluster; c != nil && resp.ID == id && c.validate("its cluster configuration") == nil && c.ID != cluster {
 		return fmt.Errorf("%w (%s)", errOtherCluster, c.ID)

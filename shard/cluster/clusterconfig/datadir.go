@@ -14,45 +14,45 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// What is in a data directory.
+// These are the names of the entries in a data directory.
 const (
 	nodeFile    = "node.json"
 	clusterFile = "cluster.json"
 	lockFile    = "lock"
 
-	JournalDir = "journal" // the log of all replicas
-	ShardsDir  = "shards"  // a directory for each replica
+	JournalDir = "journal" // Contains the write-ahead log of all replicas.
+	ShardsDir  = "shards"  // Contains a directory for each replica.
 )
 
 const (
-	// identityFormat is that of node.json. The rest of the directory is of the format that cluster.json
-	// names, or older. Format 1 had a log for each replica.
+	// identityFormat is the format version of node.json. The rest of the directory has the format that cluster.json
+	// names, or an older one. Format 1 had a separate log for each replica.
 	identityFormat = 2
 
-	// incarnationBytes is enough for random incarnations never to be the same.
+	// incarnationBytes is the length of an incarnation. It is long enough that random values do not collide.
 	incarnationBytes = 16
-	// shortIncarnationLen is how many hex digits of it may be shown. The cluster's secret is
-	// derived from the whole.
+	// shortIncarnationLen is how many hex digits of an incarnation may be shown. The cluster's secret is derived
+	// from the full incarnations.
 	shortIncarnationLen = 8
 
-	// maxNodeIDLen leaves room in the one length byte of a greeting between nodes.
+	// maxNodeIDLen limits a node ID, so that a server ID fits the one-byte length field of the peer handshake.
 	maxNodeIDLen = 63
 )
 
-// ReplicaDir is where the node with a data directory has its replica of a shard.
+// ReplicaDir returns the directory of a shard's replica within a data directory.
 func ReplicaDir(dataDir string, shard int) string {
 	return filepath.Join(dataDir, ShardsDir, fmt.Sprintf("%04d", shard))
 }
 
-// identity is node.json. It is written before anything else in the directory, and once
-// more to add the cluster's id.
+// identity is the content of node.json. The file is written before any other data in the directory, and is updated
+// when the node joins a cluster.
 type identity struct {
 	Format      int             `json:"format"`
-	ClusterID   string          `json:"cluster_id,omitempty"` // empty until the cluster has formed
+	ClusterID   string          `json:"cluster_id,omitempty"` // Empty until the cluster has formed.
 	NodeID      shardrpc.NodeID `json:"node_id"`
 	Incarnation string          `json:"incarnation"`
 	Shards      int             `json:"shards"`
-	LogStore    string          `json:"log_store,omitempty"` // of format 1
+	LogStore    string          `json:"log_store,omitempty"` // Used only by format 1.
 	Created     time.Time       `json:"created"`
 }
 
@@ -63,8 +63,8 @@ type dataDir struct {
 	id   identity
 }
 
-// openDataDir locks the directory, and reads its identity or gives it one. When it fails,
-// nothing that was there has changed.
+// openDataDir locks a data directory and reads its identity, or creates the identity on the first start. If it
+// fails, the existing data is unchanged.
 func openDataDir(path string, want identity) (*dataDir, error) {
 	if err := makeDataDir(path); err != nil {
 		return nil, fmt.Errorf("create data directory: %w", err)
@@ -72,12 +72,14 @@ func openDataDir(path string, want identity) (*dataDir, error) {
 	d := &dataDir{path: path}
 	_, err := os.Lstat(d.filePath(nodeFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		err = d.checkEmpty() // before the lock: somebody else's directory may have a file of that name
+		// Check before locking, because a foreign directory may contain a file named "lock".
+		err = d.checkEmpty()
 	}
 	if err != nil {
 		return nil, err
 	}
-	if d.lock, err = lockDir(path); err != nil {
+	d.lock, err = lockDir(path)
+	if err != nil {
 		return nil, err
 	}
 	if err = d.loadIdentity(want); err == nil {
@@ -89,8 +91,8 @@ func openDataDir(path string, want identity) (*dataDir, error) {
 	return d, nil
 }
 
-// makeDataDir makes the directory. It may exist in a directory that the node may not read,
-// and so not sync.
+// makeDataDir creates the data directory if necessary. It ignores a permission error for an existing directory,
+// because the node may not be allowed to read and fsync the parent.
 func makeDataDir(path string) error {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -107,8 +109,9 @@ func makeDataDir(path string) error {
 	return err
 }
 
-// restrictPermissions lets only the owner read the directory, if somebody else has made it for this node. A
-// volume that belongs to another user stays as it is: the files in it can only be read by their owner.
+// restrictPermissions makes the directory accessible only to its owner, in case it was created with wider
+// permissions. A volume that belongs to another user stays unchanged, which is safe because only their owner can
+// read the files in it.
 func (d *dataDir) restrictPermissions() error {
 	err := os.Chmod(d.path, atomicfile.DirMode)
 	if errors.Is(err, fs.ErrPermission) {
@@ -117,7 +120,8 @@ func (d *dataDir) restrictPermissions() error {
 	return err
 }
 
-// loadIdentity reads the identity and compares it with the one wanted, or writes that.
+// loadIdentity reads node.json and checks it against want. If the file does not exist, it writes want with a new
+// incarnation.
 func (d *dataDir) loadIdentity(want identity) error {
 	found, err := readJSON(d.filePath(nodeFile), &d.id)
 	if err != nil {
@@ -138,7 +142,7 @@ func (d *dataDir) saveIdentity() error {
 	return nil
 }
 
-// checkMatches compares the identity of a directory with the one wanted.
+// checkMatches returns an error if the identity of the directory at path is invalid or differs from want.
 func (id identity) checkMatches(want identity, path string) error {
 	where := filepath.Join(path, nodeFile)
 	switch {
@@ -146,19 +150,23 @@ func (id identity) checkMatches(want identity, path string) error {
 		return fmt.Errorf("%s was written by a pre-release version and cannot be read by this version of Stockade; "+
 			"nothing was changed. Use a build of commit 945f4d1 to list its stock, and import that into a new cluster", where)
 	case id.Format > identityFormat:
-		return fmt.Errorf("%s has format %d, but this version of Stockade reads format %d: run the version that wrote it", where, id.Format, identityFormat)
+		return fmt.Errorf("%s has format %d, but this version of Stockade reads format %d: run the version that wrote it",
+			where, id.Format, identityFormat)
 	case id.NodeID != want.NodeID:
-		return fmt.Errorf("data directory %s belongs to node %q, not to node %q: start with --id %s, or give node %q its own directory", path, id.NodeID, want.NodeID, id.NodeID, want.NodeID)
+		return fmt.Errorf("data directory %s belongs to node %q, not to node %q: start with --id %s, or give node %q its own directory",
+			path, id.NodeID, want.NodeID, id.NodeID, want.NodeID)
 	case id.Shards != want.Shards:
-		return fmt.Errorf("data directory %s belongs to a cluster with %d shards, but this node is configured for %d: the number of shards cannot be changed; start with --shards %d", path, id.Shards, want.Shards, id.Shards)
+		return fmt.Errorf("data directory %s belongs to a cluster with %d shards, but this node is configured for %d: the number of shards cannot be changed; start with --shards %d",
+			path, id.Shards, want.Shards, id.Shards)
 	case !validIncarnation(id.Incarnation):
-		return fmt.Errorf("%s is corrupt: the incarnation must be %d hex digits; restore the file, or start as a new node with an empty data directory", where, 2*incarnationBytes)
+		return fmt.Errorf("%s is corrupt: the incarnation must be %d hex digits; restore the file, or start as a new node with an empty data directory",
+			where, 2*incarnationBytes)
 	}
 	return nil
 }
 
-// checkEmpty refuses a directory without an identity that has other files in it, but for
-// what a first start that crashed or a new file system leaves.
+// checkEmpty returns an error if a directory without an identity contains files. It tolerates the leftovers of a
+// crashed first start, and the lost+found directory of a new file system.
 func (d *dataDir) checkEmpty() error {
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
@@ -172,15 +180,17 @@ func (d *dataDir) checkEmpty() error {
 				return err
 			}
 		case clusterFile, ShardsDir, JournalDir:
-			return fmt.Errorf("data directory %s contains %s but no %s, so the node's identity is lost: restore %s from a copy, or move the directory away and start as a new node with an empty one", d.path, e.Name(), nodeFile, nodeFile)
+			return fmt.Errorf("data directory %s contains %s but no %s, so the node's identity is lost: restore %s from a copy, or move the directory away and start as a new node with an empty one",
+				d.path, e.Name(), nodeFile, nodeFile)
 		default:
-			return fmt.Errorf("data directory %s is not empty and is not a Stockade data directory (it contains %q but no %s): set --data-dir to an empty or new directory", d.path, e.Name(), nodeFile)
+			return fmt.Errorf("data directory %s is not empty and is not a Stockade data directory (it contains %q but no %s): set --data-dir to an empty or new directory",
+				d.path, e.Name(), nodeFile)
 		}
 	}
 	return nil
 }
 
-// saveCluster makes the cluster durable.
+// saveCluster writes cluster.json durably.
 func (d *dataDir) saveCluster(c clusterJSON) error {
 	if err := writeJSON(d.filePath(clusterFile), c); err != nil {
 		return fmt.Errorf("write the cluster configuration file: %w", err)
@@ -188,7 +198,7 @@ func (d *dataDir) saveCluster(c clusterJSON) error {
 	return nil
 }
 
-// filePath is the path of a file in the directory.
+// filePath returns the path of a file in the directory.
 func (d *dataDir) filePath(name string) string { return filepath.Join(d.path, name) }
 
 // close unlocks the directory.
@@ -196,7 +206,7 @@ func (d *dataDir) close() error { return d.lock.Close() }
 
 func newIncarnation() string {
 	var b [incarnationBytes]byte
-	rand.Read(b[:]) // never fails
+	rand.Read(b[:]) // Read never fails.
 	return hex.EncodeToString(b[:])
 }
 
@@ -205,8 +215,8 @@ func validIncarnation(s string) bool {
 	return err == nil && len(b) == incarnationBytes
 }
 
-// validNodeID reports whether id can be a node's name, which also stands in file names,
-// metric labels and Raft's server ids.
+// validNodeID reports whether id is a valid node ID. The characters are restricted because the ID appears in file
+// names, metric labels and Raft server IDs.
 func validNodeID(id shardrpc.NodeID) bool {
 	if id == "" || len(id) > maxNodeIDLen {
 		return false

@@ -12,9 +12,9 @@ import (
 // offers from format 6 on: idempotency keys, and the version of the sales state.
 
 const (
-	// MaxRequests is how many changes with an idempotency key the cluster configuration retains.
+	// MaxRequestIDs is how many changes with an idempotency key the cluster configuration retains.
 	MaxRequests = 256
-	// requestIDBytes is long enough that two of MaxRequests IDs do not collide by accident.
+	// requestIDBytes is long enough that the retained request IDs do not collide by accident.
 	requestIDBytes = 12
 )
 

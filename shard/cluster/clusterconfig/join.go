@@ -10,39 +10,43 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// How a node joins a cluster that has formed, and how changes get to the node that makes them.
+// This file lets a node join an existing cluster, and forwards configuration changes to the leader of shard 0.
 
-// ErrNotHere is returned by a node that can't make a change, because it does not lead shard 0.
+// ErrNotLeader means that a node cannot change the configuration, because it is not the leader of shard 0.
 var ErrNotHere = errors.New("the node is not the leader of shard 0")
 
-// OnChange has change make the changes that this node is asked for. It is called before Register.
+// SetChangeHandler sets the function that executes the changes that other processes request. It must be called
+// before RegisterHandlers.
 func (m *Formation) OnChange(change func(context.Context, Change) (*Cluster, error)) {
 	m.bootstrap.changeHandler = change
 }
 
-// OnNews has fetch ask a node for its cluster, which is newer.
+// OnNewerRevision sets the function to call when another node announces a newer revision. The function should fetch
+// the configuration from that node.
 func (m *Formation) OnNews(fetch func(context.Context, shardrpc.NodeID)) {
 	m.bootstrap.mu.Lock()
 	defer m.bootstrap.mu.Unlock()
 	m.bootstrap.fetchConfig = fetch
 }
 
-// Tell tells nodes of the cluster that this one knows, all at once, and returns when they have adopted it or
-// ctx ends. The others learn of it later.
+// NotifyPeers announces this node's revision to the given nodes in parallel. It returns when they have adopted the
+// revision or ctx ends. A node that misses the announcement catches up later.
 func (m *Formation) Tell(ctx context.Context, nodes []Peer) {
 	var requests sync.WaitGroup
 	for _, node := range nodes {
 		requests.Go(func() {
 			if _, err := m.sendHello(ctx, node); err != nil {
-				m.log.Info("cannot notify node of the cluster change; it will catch up later", "peer", string(node.ID), "error", err)
+				m.log.Info("cannot notify node of the cluster change; it will catch up later",
+					"peer", string(node.ID), "error", err)
 			}
 		})
 	}
 	requests.Wait()
 }
 
-// handleChange makes a change, and answers with the cluster as it is then. While the cluster turns secure, processes without
-// a certificate are let in; they may not make tokens, which would still be good afterwards.
+// handleChange executes a requested change, and responds with the resulting configuration. While a cluster is
+// migrating to TLS, the peer port accepts processes without a certificate. They must not change API tokens, which
+// would remain valid after the migration.
 func (b *bootstrap) handleChange(ctx context.Context, change Change) (response, error) {
 	if from, ok := ctx.Value(peerConnKey{}).(Caller); ok && change.Token.Name != "" && from.Unproven() {
 		return response{}, Refuse("node %s does not accept API token changes from a process without a certificate: send the request to a node or router that runs with --certs", b.self.ID)
@@ -51,8 +55,8 @@ func (b *bootstrap) handleChange(ctx context.Context, change Change) (response, 
 	return response{helloMessage: helloMessage{Member: b.self}, Cluster: c}, err
 }
 
-// Ask asks nodes for a change, one after the other until one makes or refuses it, and gives the cluster
-// as it is then.
+// RequestChange sends a change to each node in turn until one applies or rejects it. It returns the resulting
+// configuration.
 func Ask(ctx context.Context, d Dialer, nodes []Peer, change Change) (*Cluster, error) {
 	errs := []error{errors.New("no node could apply the cluster change")}
 	for _, node := range nodes {
@@ -65,8 +69,8 @@ func Ask(ctx context.Context, d Dialer, nodes []Peer, change Change) (*Cluster, 
 	return nil, errors.Join(errs...)
 }
 
-// Meet returns an error if a node that wants to join does not answer at the address that it has given: it could send
-// to the others, and would hear nothing.
+// CheckMemberAddress returns an error if a node that wants to join does not respond at its advertised address. Such
+// a node could send messages but never receive any.
 func Meet(ctx context.Context, d Dialer, m Member) error {
 	resp, err := callPeer(ctx, d, Peer{ID: m.ID, Addr: m.Address}, pathCluster, struct{}{})
 	if err != nil {
@@ -78,7 +82,8 @@ func Meet(ctx context.Context, d Dialer, m Member) error {
 	return nil
 }
 
-// discoverCluster looks once for a cluster that has formed.
+// discoverCluster makes one attempt to fetch the configuration of an existing cluster. On success, it ends the
+// bootstrap with that configuration.
 func (m *Formation) discoverCluster(ctx context.Context) error {
 	nodes := m.cfg.Initial
 	if m.cfg.Find != nil {
@@ -97,8 +102,8 @@ func (m *Formation) discoverCluster(ctx context.Context) error {
 	return err
 }
 
-// requestMembership makes this node a member. It takes over what is fixed for the cluster before it has the
-// cluster's file, so that a start after a crash asks for the same.
+// requestMembership asks the cluster c to add this node, and returns the resulting configuration. It first saves
+// the cluster's number of shards in node.json, so that a restart after a crash uses the same number.
 func (m *Formation) requestMembership(ctx context.Context, c *Cluster) (*Cluster, error) {
 	if err := c.checkFormatSupported(m.cfg.Newest); err != nil {
 		return nil, err
@@ -121,7 +126,8 @@ func (m *Formation) requestMembership(ctx context.Context, c *Cluster) (*Cluster
 	return c, err
 }
 
-// retry repeats an attempt until it succeeds, is refused, or ctx ends.
+// retry calls attempt until it succeeds, returns a RejectedError, or ctx ends. description says what is still
+// pending, for the log and the error.
 func (m *Formation) retry(ctx context.Context, description string, attempt func() error) error {
 	pause := time.NewTicker(helloRetryInterval)
 	defer pause.Stop()

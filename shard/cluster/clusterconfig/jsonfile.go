@@ -12,12 +12,12 @@ import (
 	"stockade/internal/atomicfile"
 )
 
-// A JSON file of a data directory begins with an object's brace and, on a line of its own, a
-// field with the checksum of the text without that line.
+// node.json and cluster.json have a checksum field on the line after the opening brace. The checksum covers the
+// text without that line.
 const (
 	checksumPrefix = "{\n  \"checksum\": \""
 	checksumSuffix = "\",\n"
-	checksumLen    = 8 // hexadecimal digits
+	checksumLen    = 8 // In hexadecimal digits.
 )
 
 var (
@@ -25,7 +25,7 @@ var (
 	errBadChecksum = errors.New("checksum is missing or does not match")
 )
 
-// writeJSON writes v, an object with fields, to path durably and with a checksum.
+// writeJSON writes v to path durably and with a checksum. v must encode as a non-empty JSON object.
 func writeJSON(path string, v any) error {
 	data, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
@@ -34,7 +34,8 @@ func writeJSON(path string, v any) error {
 	return atomicfile.WriteFile(path, addChecksum(append(data, '\n')))
 }
 
-// readJSON reads what writeJSON wrote. found is false when there is no file.
+// readJSON reads a file that writeJSON wrote into v, and verifies its checksum. found is false if the file does not
+// exist.
 func readJSON(path string, v any) (found bool, err error) {
 	data, err := atomicfile.ReadFile(path)
 	switch {
@@ -47,7 +48,7 @@ func readJSON(path string, v any) (found bool, err error) {
 	}
 	inner, err := stripChecksum(data)
 	if err == nil {
-		err = json.Unmarshal(inner, v) // without the fields of later versions
+		err = json.Unmarshal(inner, v) // Fields from later versions are ignored.
 	}
 	if err != nil {
 		return false, fmt.Errorf("%s is corrupt or was edited manually (%w): restore the file, or start as a new node with an empty data directory", path, err)
@@ -55,13 +56,13 @@ func readJSON(path string, v any) (found bool, err error) {
 	return true, nil
 }
 
-// addChecksum adds the checksum to a text.
+// addChecksum inserts the checksum line into the text of a JSON object.
 func addChecksum(text []byte) []byte {
 	rest := bytes.TrimPrefix(text, []byte("{\n"))
 	return slices.Concat([]byte(checksumPrefix), fmt.Appendf(nil, "%08x", crc32.Checksum(text, castagnoli)), []byte(checksumSuffix), rest)
 }
 
-// stripChecksum checks a text and takes its checksum out.
+// stripChecksum verifies the checksum line, and returns the text without it.
 func stripChecksum(text []byte) ([]byte, error) {
 	rest, ok := bytes.CutPrefix(text, []byte(checksumPrefix))
 	if !ok || len(rest) < checksumLen+len(checksumSuffix) {

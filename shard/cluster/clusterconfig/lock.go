@@ -13,11 +13,11 @@ import (
 	"stockade/internal/platform"
 )
 
-// maxLockFileLen is more than a process id and the end of its line take.
+// maxLockFileLen is an upper bound for the length of a process ID and a newline.
 const maxLockFileLen = 20
 
-// lockDir locks a directory for the life of this process: the kernel unlocks it when the
-// process ends. The lock file names the process.
+// lockDir locks a directory and writes the process ID to the lock file. The kernel releases the lock when the
+// returned file is closed or the process exits.
 func lockDir(path string) (*os.File, error) {
 	name := filepath.Join(path, lockFile)
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, atomicfile.FileMode)
@@ -39,8 +39,8 @@ func lockDir(path string) (*os.File, error) {
 	return f, nil
 }
 
-// User tells which process uses a data directory; "" for none. It changes nothing, but shares the
-// lock for an instant.
+// LockHolder returns the ID of the process that has locked a data directory, or "" if it is not locked. It modifies
+// nothing, but briefly takes a shared lock.
 func User(path string) (process string, err error) {
 	f, err := os.Open(filepath.Join(path, lockFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -56,7 +56,7 @@ func User(path string) (process string, err error) {
 	return process, errors.Join(err, f.Close())
 }
 
-// readLockHolder reads which process wrote the lock file.
+// readLockHolder returns the process ID in a lock file, or "unknown" if the file is empty.
 func readLockHolder(f *os.File) string {
 	var buf [maxLockFileLen]byte
 	n, _ := f.ReadAt(buf[:], 0)
@@ -74,8 +74,8 @@ func writeLockHolder(f *os.File) error {
 	return err
 }
 
-// checkLockFile refuses a file that writeLockHolder can't have written. It is never synced, so
-// after a power failure it may be cut off or have zeros.
+// checkLockFile returns an error if writeLockHolder cannot have written the file. The file is never fsynced, so it
+// may be truncated or contain zeros after a power failure.
 func checkLockFile(path string) error {
 	info, err := os.Lstat(path)
 	if err != nil {

@@ -10,20 +10,21 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// Found is what a data directory was made for at its first start.
+// DirInfo describes the node and the cluster that a data directory belongs to.
 type Found struct {
 	NodeID    shardrpc.NodeID
-	Peer      string // where the cluster looks for the node; empty until it has formed
+	Peer      string // The node's address in the configuration, if the cluster has formed.
 	Shards    int
-	Retention time.Duration // 0 until the cluster has formed
+	Retention time.Duration // 0 until the cluster has formed.
 
-	Incarnation string // its beginning, which is no secret
+	Incarnation string // Only the public prefix.
 	Created     time.Time
-	Cluster     *Cluster // nil until it has formed
+	Cluster     *Cluster // nil until the cluster has formed.
 }
 
-// Inspect reads whose data directory path is. It takes no lock and changes
-// nothing. It reports false when no node was made there yet. With ErrRemoved comes all that was found.
+// Inspect reads the identity and configuration in a data directory, without locking or modifying it. It returns
+// false if the directory has no identity yet. If the node was removed, it returns both the complete information and
+// ErrRemoved.
 func Inspect(path string) (Found, bool, error) {
 	var id identity
 	found, err := readJSON(filepath.Join(path, nodeFile), &id)
@@ -33,18 +34,25 @@ func Inspect(path string) (Found, bool, error) {
 	if err := id.checkMatches(id, path); err != nil {
 		return Found{}, false, err
 	}
-	f := Found{NodeID: id.NodeID, Shards: id.Shards, Incarnation: id.Incarnation[:shortIncarnationLen], Created: id.Created}
+	f := Found{
+		NodeID:      id.NodeID,
+		Shards:      id.Shards,
+		Incarnation: id.Incarnation[:shortIncarnationLen],
+		Created:     id.Created,
+	}
 	cluster, err := id.readCluster(path)
 	if cluster == nil {
 		return f, err == nil, err
 	}
 	self, _ := cluster.Member(id.NodeID)
-	f.Peer, f.Retention, f.Cluster = self.Address, cluster.Retention(), &cluster.Cluster
+	f.Peer = self.Address
+	f.Retention = cluster.Retention()
+	f.Cluster = &cluster.Cluster
 	return f, true, err
 }
 
-// LookUp asks nodes, one after the other until one answers, which cluster they belong to. If the node knows only
-// an older revision than the given one, its answer takes a second, or until it learns of a newer one.
+// FetchCluster requests the cluster configuration from each node in turn until one returns it. A node that has not
+// reached the given revision waits up to one second for it, and then returns the revision that it has.
 func LookUp(ctx context.Context, d Dialer, nodes []Peer, revision uint64) (*Cluster, error) {
 	errs := []error{errors.New("no node returned a cluster configuration")}
 	for _, node := range nodes {
@@ -57,7 +65,7 @@ func LookUp(ctx context.Context, d Dialer, nodes []Peer, revision uint64) (*Clus
 	return nil, errors.Join(errs...)
 }
 
-// requestCluster asks a node something that it answers with its cluster.
+// requestCluster sends a request to a node, and returns the validated configuration in the response.
 func requestCluster(ctx context.Context, d Dialer, node Peer, path string, request any) (*Cluster, error) {
 	resp, err := callPeer(ctx, d, node, path, request)
 	if err != nil {

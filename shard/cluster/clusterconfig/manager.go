@@ -1,11 +1,11 @@
-// Package clusterconfig knows who a node is and which cluster it belongs to.
+// Package clusterconfig manages a node's identity and the cluster configuration.
 //
-// Both are in its data directory, which is locked while the node runs. At its first start a
-// node gets an identity there, and forms the cluster with the other initial nodes, or joins one
-// that has formed. Later starts compare what they are asked for with what is there.
+// Both are stored in the data directory, which is locked while the node runs. On its first start, a node creates
+// its identity, and then forms a cluster with the other initial nodes or joins an existing one. Later starts check
+// their settings against the stored ones.
 //
-// The rest of a node knows its cluster as a Cluster, a value that says what all nodes have
-// agreed on, and not where that comes from.
+// Other packages see the configuration as an immutable Cluster value, and do not need to know how the nodes agreed
+// on it.
 package clusterconfig
 
 import (
@@ -28,35 +28,34 @@ import (
 )
 
 const (
-	// DefaultReplicas tolerates the loss of one node.
+	// DefaultReplicas is the default number of replicas per shard. It tolerates the loss of one node.
 	DefaultReplicas = 3
-	// MaxReplicas bounds the work of one commit; more than this is a mistake.
+	// MaxReplicas limits the number of replicas per shard, and thereby the cost of a commit.
 	MaxReplicas = 7
 )
 
-// Config is what a node is started with, as far as it defines the node and its cluster.
+// Config holds the startup settings that define a node and its cluster.
 type Config struct {
-	NodeID  shardrpc.NodeID // its name for ever
+	NodeID  shardrpc.NodeID // The node's permanent name.
 	DataDir string
 
-	// Initial lists the first nodes of the cluster with their peer addresses, the
-	// same list on each. A node that is not among them joins the cluster when it has formed.
-	// Later starts don't need it; addresses may be new.
+	// InitialPeers lists the nodes that form the cluster, and must be the same on each of them. A node that is not
+	// in the list joins the cluster after it has formed. Later starts may omit the list, or use it to supply new
+	// addresses.
 	Initial []Peer
-	// Find looks for nodes of the cluster that a node joins, beside the initial ones; nil: there
-	// are no others.
+	// FindPeers returns further nodes to contact when this node joins a cluster. It may be nil.
 	Find     func(context.Context) ([]Peer, error)
-	Address  string // of the peer port, for a node that joins
-	Zone     string // what fails together; may change from start to start
-	Shards   int    // fixed when the cluster is created
-	InUse    int    // so many of them have stock when the cluster is created; 0: all
-	Replicas int    // of each shard; 0: DefaultReplicas. There are fewer while there are fewer nodes
+	Address  string // The peer address that a joining node advertises.
+	Zone     string // The node's failure domain. It may change with a restart.
+	Shards   int    // The number of shards, fixed when the cluster is created.
+	InUse    int    // The number of active shards in a new cluster. 0 means all.
+	Replicas int    // The target number of replicas per shard. 0 means DefaultReplicas.
 
-	// Retention is how long a finished reservation answers for its key; the same
-	// on all nodes, fixed when the cluster is created.
+	// Retention is the retention period of ended reservations. It is fixed when the cluster is created, and must be
+	// the same on all nodes.
 	Retention time.Duration
 
-	// Newest is the newest format that the node knows: format.Newest, but for tests of upgrades.
+	// NewestFormat is the newest format that the node supports. It is format.Newest, except in upgrade tests.
 	Newest format.Version
 }
 
@@ -96,13 +95,13 @@ func (c Config) validateInitialPeers() error {
 	return nil
 }
 
-// replicas is the number of replicas that each shard of a cluster that forms shall have.
+// replicas returns the target number of replicas per shard for a new cluster.
 func (c Config) replicas() int { return cmp.Or(c.Replicas, DefaultReplicas) }
 
-// inactiveShardsFormat is the first in which shards may have no stock.
+// inactiveShardsFormat is the first format that supports inactive shards.
 const inactiveShardsFormat format.Version = 4
 
-// inUse is the number of shards that have stock in a cluster that forms; 0: all.
+// inUse returns the number of active shards for a new cluster. 0 means all shards.
 func (c Config) inUse() int {
 	if c.Newest < inactiveShardsFormat {
 		return 0
@@ -110,13 +109,13 @@ func (c Config) inUse() int {
 	return c.InUse
 }
 
-// isJoining reports whether the node is none of the initial ones.
+// isJoining reports whether the node is not one of the initial nodes, and must therefore join an existing cluster.
 func (c Config) isJoining() bool {
 	_, initial := c.initialAddress(c.NodeID)
 	return !initial
 }
 
-// initialAddress is the address of an initial node.
+// initialAddress returns the address of a node in InitialPeers, and whether the node is listed there.
 func (c Config) initialAddress(id shardrpc.NodeID) (addr string, ok bool) {
 	for _, p := range c.Initial {
 		if p.ID == id {
@@ -126,32 +125,32 @@ func (c Config) initialAddress(id shardrpc.NodeID) (addr string, ok bool) {
 	return "", false
 }
 
-// Dialer connects to the peer port of a node, by its name and address.
+// Dialer connects to the peer port of the node with the given ID and address.
 type Dialer interface {
 	Dial(ctx context.Context, node, addr string) (net.Conn, error)
 }
 
-// Formation is a node's identity and its way into a cluster. The order is Open, Register,
-// Join; then Adopt follows the cluster. Only what Register serves, and Cluster, are used from several
-// goroutines.
+// Manager owns a node's data directory, identity and copy of the cluster configuration. Call Open, RegisterHandlers
+// and Join in this order, and then Adopt for each new revision. Only Cluster and the registered handlers are safe
+// for concurrent use.
 type Formation struct {
 	cfg          Config
 	dialer       Dialer
 	log          *slog.Logger
 	dir          *dataDir
 	bootstrap    *bootstrap
-	wasFormed    bool // at an earlier start
-	bootstrapped bool // see Bootstrapped
+	wasFormed    bool // The cluster had formed before this start.
+	bootstrapped bool // See Bootstrapped.
 }
 
-// clusterJSON is cluster.json.
+// clusterJSON is the content of cluster.json.
 type clusterJSON struct {
 	Cluster
-	Bootstrapped bool `json:"bootstrapped"` // see Formation.Bootstrapped
+	Bootstrapped bool `json:"bootstrapped"` // See Manager.Bootstrapped.
 }
 
-// Open locks the data directory and reads who this node is and which cluster it belongs to.
-// Its errors say what does not fit, and what to do.
+// Open locks the data directory, and reads the node's identity and cluster configuration. If they conflict with
+// cfg, the error says what differs and what to do.
 func Open(cfg Config, d Dialer, log *slog.Logger) (*Formation, error) {
 	dir, err := openDataDir(cfg.DataDir, identity{NodeID: cfg.NodeID, Shards: cfg.Shards, Created: time.Now().UTC()})
 	if err != nil {
@@ -167,7 +166,8 @@ func Open(cfg Config, d Dialer, log *slog.Logger) (*Formation, error) {
 	return m, nil
 }
 
-// loadCluster reads the cluster's file; nil: the cluster has yet to form.
+// loadCluster reads cluster.json and checks it against the startup settings. It returns nil if the cluster has not
+// formed yet.
 func (m *Formation) loadCluster() (*Cluster, error) {
 	file, err := m.dir.id.readCluster(m.dir.path)
 	if err != nil {
@@ -181,13 +181,14 @@ func (m *Formation) loadCluster() (*Cluster, error) {
 	}
 	m.bootstrapped = file.Bootstrapped
 	if m.cfg.InUse != 0 && m.cfg.InUse != file.Used() {
-		m.log.Warn("ignoring --in-use, which applies only when a cluster is created", "in_use", file.Used(), "asked_for", m.cfg.InUse)
+		m.log.Warn("ignoring --in-use, which applies only when a cluster is created",
+			"in_use", file.Used(), "asked_for", m.cfg.InUse)
 	}
 	return &file.Cluster, file.checkMatchesConfig(m.cfg)
 }
 
-// readCluster reads the cluster's file beside an identity; nil: the cluster has yet to form. With ErrRemoved
-// comes the cluster that the node was removed from.
+// readCluster reads cluster.json in dir and checks it against the identity. It returns nil if the cluster has not
+// formed yet. If the node was removed, it returns both the configuration and ErrRemoved.
 func (id identity) readCluster(dir string) (*clusterJSON, error) {
 	path := filepath.Join(dir, clusterFile)
 	file := new(clusterJSON)
@@ -196,7 +197,8 @@ func (id identity) readCluster(dir string) (*clusterJSON, error) {
 	case err != nil:
 		return nil, err
 	case !found && id.ClusterID != "":
-		return nil, fmt.Errorf("%s is missing, but node %q belongs to cluster %s: copy the file from another node of the cluster", path, id.NodeID, id.ClusterID)
+		return nil, fmt.Errorf("%s is missing, but node %q belongs to cluster %s: copy the file from another node of the cluster",
+			path, id.NodeID, id.ClusterID)
 	case !found:
 		return nil, nil
 	}
@@ -212,21 +214,23 @@ func (id identity) readCluster(dir string) (*clusterJSON, error) {
 	return file, nil
 }
 
-// Register has a server of the peer port answer the formations of other nodes, and LookUp.
+// RegisterHandlers adds the handlers for hello messages, FetchCluster and RequestChange to the HTTP server of the
+// peer port.
 func (m *Formation) Register(mux *http.ServeMux) {
 	registerHandler(mux, pathHello, m.bootstrap.handleHello)
 	registerHandler(mux, pathCluster, m.bootstrap.handleClusterRequest)
 	registerHandler(mux, pathChange, m.bootstrap.handleChange)
 }
 
-// What nodes ask of each other for their cluster, as paths.
+// These are the HTTP paths of this package on the peer port.
 const (
 	pathHello   = "/hello"
 	pathCluster = "/cluster"
 	pathChange  = "/change"
 )
 
-// registerHandler serves requests whose refusal is an answer.
+// registerHandler adds handler to mux. A RejectedError is sent as a regular response, so that the client can
+// distinguish it from a temporary failure.
 func registerHandler[Q any](mux *http.ServeMux, path string, handler func(context.Context, Q) (response, error)) {
 	peerhttp.Handle(mux, path, func(ctx context.Context, req Q) (response, error) {
 		r, err := handler(ctx, req)
@@ -237,26 +241,26 @@ func registerHandler[Q any](mux *http.ServeMux, path string, handler func(contex
 	})
 }
 
-// Caller is a connection to the peer port.
+// PeerConn is an incoming connection to the peer port.
 type Caller interface {
-	// CheckNode returns an error if the process that has dialled may not call itself a node.
+	// CheckNode returns an error if the remote process is not allowed to act as the given node.
 	CheckNode(node string) error
-	// Unproven reports whether it has come without a certificate to a node that has one.
+	// Unproven reports whether the remote process presented no certificate, although this node has one.
 	Unproven() bool
 }
 
 type peerConnKey struct{}
 
-// WithCaller makes a context for the requests on a connection.
+// WithPeerConn returns a context that carries the connection on which a request arrived.
 func WithCaller(ctx context.Context, c Caller) context.Context {
 	return context.WithValue(ctx, peerConnKey{}, c)
 }
 
-// CallerOf gives the connection of a request.
+// PeerConnFromContext returns the connection that WithPeerConn stored in ctx. It panics if there is none.
 func CallerOf(ctx context.Context) Caller { return ctx.Value(peerConnKey{}).(Caller) }
 
-// Join gives the cluster. At the first start that forms now, or the node joins it: Join waits, until
-// ctx ends, for the other nodes. The cluster is on disk before anything can depend on it.
+// Join returns the cluster configuration. On the first start, it forms or joins the cluster, and waits for the
+// other nodes until ctx ends. The configuration is on disk when Join returns.
 func (m *Formation) Join(ctx context.Context) (*Cluster, error) {
 	if m.wasFormed {
 		cluster, err := m.bootstrap.result()
@@ -283,18 +287,19 @@ func (m *Formation) Join(ctx context.Context) (*Cluster, error) {
 			return nil, err
 		}
 	}
-	// Once the cluster has changed all its shards have been led: what this node has none of comes from
-	// the others.
+	// A revision above 0 proves that every shard has had a leader. This node must then not bootstrap any Raft
+	// group, and receives its data from the other nodes.
 	m.bootstrapped = cluster.Revision > 0
 	if err := m.dir.saveCluster(clusterJSON{*cluster, m.bootstrapped}); err != nil {
 		return nil, err
 	}
-	m.log.Info("cluster membership confirmed", "cluster", cluster.ID, "nodes", joinMemberNames(cluster.Members), "shards", cluster.Shards)
+	m.log.Info("cluster membership confirmed",
+		"cluster", cluster.ID, "nodes", joinMemberNames(cluster.Members), "shards", cluster.Shards)
 	return cluster, m.saveClusterID(cluster)
 }
 
-// saveClusterID notes in the node's identity which cluster it belongs to: after the cluster's file, which then
-// must not be missing.
+// saveClusterID stores the cluster ID in node.json. It must be called after cluster.json is written, because a
+// missing cluster.json is an error from then on.
 func (m *Formation) saveClusterID(c *Cluster) error {
 	if m.dir.id.ClusterID == c.ID {
 		return nil
@@ -303,14 +308,15 @@ func (m *Formation) saveClusterID(c *Cluster) error {
 	return m.dir.saveIdentity()
 }
 
-// Cluster is the newest cluster that this node knows; nil: there is none yet.
+// Cluster returns the newest configuration that this node knows, or nil if the cluster has not formed yet.
 func (m *Formation) Cluster() *Cluster {
 	c, _ := m.bootstrap.result()
 	return c
 }
 
-// Adopt takes over a cluster if it is newer than the one that this node knows, and reports whether it
-// was. It is on disk before anybody hears of it, and before anything is written in a format that it names.
+// Adopt switches to the configuration c if it is a newer revision, and reports whether it did. It saves c to disk
+// before publishing it, so no data is written in a new format before the format is recorded. It returns ErrRemoved
+// if this node is not a member of c.
 func (m *Formation) Adopt(c *Cluster) (adopted bool, err error) {
 	current := m.Cluster()
 	if c.ID != current.ID || c.Revision <= current.Revision {
@@ -329,14 +335,14 @@ func (m *Formation) Adopt(c *Cluster) (adopted bool, err error) {
 	return true, nil
 }
 
-// Formed reports whether the cluster had formed before this start.
+// WasFormedAtStart reports whether the data directory already contained a cluster configuration when it was opened.
 func (m *Formation) Formed() bool { return m.wasFormed }
 
-// Bootstrapped reports whether each replica of this node once had its first log entry. An empty one
-// has been lost since.
+// Bootstrapped reports whether the node's Raft groups have been initialized. If so, an empty replica must get its
+// data from the other nodes, and must not write a first log entry of its own.
 func (m *Formation) Bootstrapped() bool { return m.bootstrapped }
 
-// SetBootstrapped notes that each replica has its first log entry.
+// SetBootstrapped records durably that each replica has its first log entry.
 func (m *Formation) SetBootstrapped() error {
 	cluster, err := m.bootstrap.result()
 	if err != nil {
@@ -346,13 +352,19 @@ func (m *Formation) SetBootstrapped() error {
 	return m.dir.saveCluster(clusterJSON{*cluster, m.bootstrapped})
 }
 
-// Self is this node.
+// Self returns this node as a Member.
 func (m *Formation) Self() Member {
 	addr, _ := m.cfg.initialAddress(m.cfg.NodeID)
-	return Member{ID: m.cfg.NodeID, Incarnation: m.dir.id.Incarnation, Address: cmp.Or(addr, m.cfg.Address), Zone: m.cfg.Zone}
+	return Member{
+		ID:          m.cfg.NodeID,
+		Incarnation: m.dir.id.Incarnation,
+		Address:     cmp.Or(addr, m.cfg.Address),
+		Zone:        m.cfg.Zone,
+	}
 }
 
-// Address is where the other nodes look for this one; empty if nobody was told.
+// Address returns the peer address that the other nodes use for this node. It returns "" if no other node knows an
+// address.
 func (m *Formation) Address() string {
 	if addr, ok := m.cfg.initialAddress(m.cfg.NodeID); ok {
 		return addr

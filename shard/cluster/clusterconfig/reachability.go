@@ -9,13 +9,12 @@ import (
 
 var errDifferentNode = errors.New("a different node responds at that address")
 
-// CheckReach returns an error if the other nodes can't reach this node's peer port,
-// which listens on the given address. Such a node could send and not hear: it would look
-// alive to itself, and no shard would ever catch up on it.
+// CheckReachable returns an error if the address that the other nodes use for this node does not lead to its peer
+// port at listenAddr. Such a node could send but not receive. It would consider itself healthy, but its replicas
+// would never catch up.
 //
-// The address that the others know may differ from the one that the port listens on: that
-// may be all addresses of the machine, or behind a translation of addresses. If comparing them is not
-// enough, this node dials itself at the address that the others know.
+// The two addresses may legitimately differ, because the port may listen on a wildcard address or be behind NAT. If
+// comparing them is inconclusive, the node dials itself at the address that the other nodes use.
 func (m *Formation) CheckReach(ctx context.Context, listenAddr string) error {
 	known := m.Address()
 	if known == "" || m.bootstrap.isSingleNode() || addressReachesListener(known, listenAddr) {
@@ -29,7 +28,7 @@ func (m *Formation) CheckReach(ctx context.Context, listenAddr string) error {
 		m.cfg.NodeID, known, listenAddr, err, known)
 }
 
-// isSingleNode reports whether this node is a cluster of its own.
+// isSingleNode reports whether this node is, or is going to be, the only member of its cluster.
 func (b *bootstrap) isSingleNode() bool {
 	if c, _ := b.result(); c != nil {
 		return len(c.Members) < 2
@@ -37,7 +36,7 @@ func (b *bootstrap) isSingleNode() bool {
 	return len(b.cfg.Initial) < 2
 }
 
-// dialSelf dials an address and expects this node to answer.
+// dialSelf sends a hello to addr, and returns an error unless this node itself responds.
 func (m *Formation) dialSelf(ctx context.Context, addr string) error {
 	resp, err := m.sendHello(ctx, Peer{ID: m.cfg.NodeID, Addr: addr})
 	if err != nil {
@@ -49,8 +48,9 @@ func (m *Formation) dialSelf(ctx context.Context, addr string) error {
 	return nil
 }
 
-// addressReachesListener reports whether a connection to known surely arrives at a port that listens on listens, by the addresses
-// alone. A name counts as any address but that of the machine itself.
+// addressReachesListener reports whether the addresses alone show that a connection to known arrives at a port that
+// listens on listenAddr. A host name is assumed to match any IP address except a loopback address, which only
+// "localhost" matches.
 func addressReachesListener(known, listenAddr string) bool {
 	if known == listenAddr {
 		return true

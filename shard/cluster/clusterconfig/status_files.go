@@ -11,21 +11,22 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// What a node notes in its data directory for people, and needs for nothing itself. Either file may be deleted.
+// These files in the data directory are only for operators. The node does not depend on them, so they may be
+// deleted.
 const (
-	// FaultFile has why the node ended when its data was damaged, or differed from that of the others. The node
-	// deletes it when damage is mended; else whoever has seen to it does.
+	// FaultFile records why the node exited if its data was corrupt or had diverged from the other replicas. The
+	// node deletes the file once corruption is repaired. After other faults, the operator deletes it.
 	FaultFile = "fault.json"
-	// backupFile has when the node has last given a backup of the cluster.
+	// backupFile records the time of the last cluster backup that was taken through this node.
 	backupFile = "backup.json"
 )
 
-// KeepFault notes a fault of the node with a data directory.
+// SaveFault writes a fault to the data directory.
 func KeepFault(dataDir string, f *shardrpc.Fault) error {
 	return writeStatusFile(dataDir, FaultFile, f)
 }
 
-// Fault gives the last fault of the node with a data directory; nil: there was none, or it was seen to.
+// LoadFault returns the fault that is saved in the data directory, or nil if there is none.
 func Fault(dataDir string) *shardrpc.Fault {
 	f := new(shardrpc.Fault)
 	found, err := readStatusFile(dataDir, FaultFile, f)
@@ -38,12 +39,12 @@ func Fault(dataDir string) *shardrpc.Fault {
 	return f
 }
 
-// KeepBackup notes that the node with a data directory has given a backup.
+// SaveBackupTime records in the data directory that a backup was taken through this node.
 func KeepBackup(dataDir string, at time.Time) error { return writeStatusFile(dataDir, backupFile, at) }
 
-// LastBackup is when the node with a data directory has last given a backup; zero: never, as far as is known.
+// LastBackupTime returns the time that SaveBackupTime recorded, or the zero time if it is unknown.
 func LastBackup(dataDir string) (at time.Time) {
-	_, _ = readStatusFile(dataDir, backupFile, &at) // then it is not known
+	_, _ = readStatusFile(dataDir, backupFile, &at) // After an error, the time is unknown.
 	return at
 }
 

@@ -12,44 +12,48 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// MaxTokens bounds the tokens of a cluster, whose record every node and router has: a few hundred KB.
+// MaxTokens limits the number of API tokens. It keeps the configuration, which every node and router holds, within
+// a few hundred KB.
 const MaxTokens = 1000
 
-// Role says what a token is good for. Each may do what the one before may.
+// Role is the permission level of an API token. Each role includes the permissions of the roles listed before it.
 type Role string
 
-// The roles.
+// These are the roles, from the least to the most privileged.
 const (
 	RoleRead  Role = "read"
 	RoleSell  Role = "sell"
-	RoleStock Role = "stock" // since format 4
+	RoleStock Role = "stock" // Available from format 4 on.
 	RoleAdmin Role = "admin"
 )
 
-// stockRoleFormat is the first in which nodes know RoleStock.
+// stockRoleFormat is the first format that supports RoleStock.
 const stockRoleFormat format.Version = 4
 
 // Token is a bearer token of the HTTP API, without its secret.
 type Token struct {
 	Name      string `json:"name"`
 	Role      Role   `json:"role"`
-	SKUPrefix string `json:"sku_prefix,omitempty"` // it is good for SKUs that begin with this, and nothing else
-	Limit     int    `json:"limit,omitempty"`      // requests a second, at each node and router; 0: no limit
-	Ends      int64  `json:"ends,omitzero"`        // in milliseconds since 1970; 0: never. From format 5 on
-	Hash      []byte `json:"hash"`                 // SHA-256 of the whole token
+	SKUPrefix string `json:"sku_prefix,omitempty"` // If set, the token is limited to SKUs with this prefix.
+	// RateLimit is in requests per second, and applies to each node and router separately. 0 means no limit.
+	Limit int `json:"limit,omitempty"`
+	// ExpiresAtMS is a Unix time in milliseconds, or 0 if the token does not expire. It is used from format 5 on.
+	Ends int64  `json:"ends,omitzero"`
+	Hash []byte `json:"hash"` // The SHA-256 hash of the whole token.
 }
 
-// valid checks a token that comes from elsewhere.
+// valid reports whether all fields of the token are well formed.
 func (t *Token) valid() bool {
 	return validNodeID(shardrpc.NodeID(t.Name)) && slices.Contains([]Role{RoleRead, RoleSell, RoleStock, RoleAdmin}, t.Role) &&
 		(t.SKUPrefix == "" || allocator.ValidSKU(allocator.SKU(t.SKUPrefix))) && t.Limit >= 0 && len(t.Hash) == sha256.Size
 }
 
 func (t *Token) equal(o *Token) bool {
-	return t.Name == o.Name && t.Role == o.Role && t.SKUPrefix == o.SKUPrefix && t.Limit == o.Limit && t.Ends == o.Ends && bytes.Equal(t.Hash, o.Hash)
+	return t.Name == o.Name && t.Role == o.Role && t.SKUPrefix == o.SKUPrefix &&
+		t.Limit == o.Limit && t.Ends == o.Ends && bytes.Equal(t.Hash, o.Hash)
 }
 
-// validTokens checks the tokens of a cluster.
+// validTokens reports whether the tokens are valid, sorted by name, unique and at most MaxTokens.
 func validTokens(tokens []Token) bool {
 	for i := range tokens {
 		if !tokens[i].valid() || i > 0 && tokens[i-1].Name >= tokens[i].Name {
@@ -59,12 +63,13 @@ func validTokens(tokens []Token) bool {
 	return len(tokens) <= MaxTokens
 }
 
-// findToken gives the place of a token, or where it belongs.
+// findToken returns the index of the token with this name, or the index at which to insert it.
 func findToken(tokens []Token, name string) (index int, found bool) {
 	return slices.BinarySearchFunc(tokens, name, func(t Token, name string) int { return strings.Compare(t.Name, name) })
 }
 
-// withTokenChange gives the cluster after a change of a token. One without a hash keeps its secret.
+// withTokenChange returns the configuration after a token is created, updated or revoked. An update without a hash
+// keeps the token's secret.
 func (c *Cluster) withTokenChange(op Op, t Token) (*Cluster, error) {
 	i, found := findToken(c.Tokens, t.Name)
 	switch {
@@ -94,10 +99,12 @@ func (c *Cluster) withTokenChange(op Op, t Token) (*Cluster, error) {
 	default:
 		tokens = slices.Insert(tokens, i, t)
 	}
-	// From the first administrator's token on requests need one, so that nobody could take this back.
-	admin := func(t Token) bool { return t.Role == RoleAdmin }
-	if (slices.ContainsFunc(c.Tokens, admin) || slices.ContainsFunc(tokens, admin)) &&
-		!slices.ContainsFunc(tokens, func(t Token) bool { return admin(t) && t.SKUPrefix == "" && t.Ends == 0 }) {
+	// Authentication is on once an admin token exists. From then on, an unrestricted admin token must remain, or no
+	// client could manage the tokens.
+	isAdmin := func(t Token) bool { return t.Role == RoleAdmin }
+	isUnrestrictedAdmin := func(t Token) bool { return isAdmin(t) && t.SKUPrefix == "" && t.Ends == 0 }
+	authEnabled := slices.ContainsFunc(c.Tokens, isAdmin) || slices.ContainsFunc(tokens, isAdmin)
+	if authEnabled && !slices.ContainsFunc(tokens, isUnrestrictedAdmin) {
 		return nil, Refuse("the cluster needs at least one admin token without a SKU prefix or an expiry: create such a token first")
 	}
 	next := c.nextRevision(c.Members)

@@ -10,50 +10,49 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Config configures a member. Facts, Cluster, Port and Log are required.
+// Config configures a member. Meta, Cluster, Port and Log are required.
 type Config struct {
 	Facts Facts
 	// Cluster is the cluster's ID. Messages with another one are dropped.
 	Cluster string
-	// Nodes gives the incarnations of the cluster's nodes, by id: a node that is not among them is
-	// refused. Nil: this member does not know them.
+	// Nodes returns the incarnation of each node in the cluster, by node ID. Other nodes are rejected. If Nodes is
+	// nil, this check is skipped.
 	Nodes func() map[string]string
 
 	// Port is the open gossip port.
 	Port *Port
-	// Advertise is the IP address, and the port if that differs, at which others reach the gossip port. The
-	// default is where it listens, or a private address of this machine if that is
-	// unspecified.
+	// Advertise is the address at which other members reach the gossip port, as IP or IP:PORT. It defaults to the
+	// listen address, or to a private address of this machine if the listen address is a wildcard.
 	Advertise string
-	// Join has addresses of any members, as HOST:PORT. Names are resolved for each attempt.
+	// Join lists seed addresses of other members, as HOST:PORT. Host names are resolved again for each attempt.
 	Join []string
-	// Keys encrypt all messages; nil for none.
+	// Keys encrypts all messages. If it is nil, messages are not encrypted.
 	Keys *Keys
-	// Allow has the networks that members may be in; empty for all.
+	// Allow lists the networks from which traffic is accepted. If it is empty, all networks are allowed.
 	Allow []netip.Prefix
 
 	Timing  Timing
 	Log     *slog.Logger
-	Metrics prometheus.Registerer // may be nil
+	Metrics prometheus.Registerer // May be nil.
 }
 
 // Timing sets how fast changes are detected and spread.
 type Timing struct {
-	// Probe is the interval of probes to random members. One that does not answer is
-	// considered dead after four to ten intervals.
+	// Probe is the interval between probes of random members. A member that does not respond is considered dead
+	// after four to ten intervals.
 	Probe time.Duration
 	// Gossip is the interval at which updates are passed on.
 	Gossip time.Duration
-	// Rejoin is how often missing members and the addresses of Join are tried.
+	// Rejoin is the interval between attempts to contact dead members and the seed addresses.
 	Rejoin time.Duration
 }
 
-// DefaultTiming is for members within one region.
+// DefaultTiming returns intervals that suit members within one region.
 func DefaultTiming() Timing {
 	return Timing{Probe: time.Second, Gossip: 200 * time.Millisecond, Rejoin: 10 * time.Second}
 }
 
-// knownNodes are the cluster's nodes, if they are known.
+// knownNodes returns the result of c.Nodes, or nil if that function is not set.
 func (c *Config) knownNodes() map[string]string {
 	if c.Nodes == nil {
 		return nil
@@ -79,5 +78,5 @@ func (c *Config) validate() error {
 	return err
 }
 
-// maxLabelLen is memberlist's limit for a label.
+// maxLabelLen is memberlist's limit for the length of a label. The cluster ID is used as the label.
 const maxLabelLen = 255

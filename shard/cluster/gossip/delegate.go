@@ -11,17 +11,18 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// maxClaims limits the claims in a message: one per possible shard.
+// maxClaims limits the leader claims in a message to one per possible shard.
 const maxClaims = 1024
 
-// maxClaimLen limits their average length, and maxClaimNodeIDLen a node's ID, of which JSON may
-// write each byte as six.
+// maxClaimLen limits the average encoded length of the claims in a message. maxClaimNodeIDLen limits the node ID in
+// a claim, each byte of which JSON may escape as six bytes.
 const (
 	maxClaimLen       = 512
 	maxClaimNodeIDLen = 64
 )
 
-// delegate has the callbacks of memberlist. They must neither block nor call memberlist.
+// delegate implements memberlist's callbacks for a Membership. The callbacks must neither block nor call
+// memberlist.
 type delegate Membership
 
 var (
@@ -43,19 +44,22 @@ func (d *delegate) NotifyMsg(b []byte) { d.receiveClaims(b) }
 // MergeRemoteState implements memberlist.Delegate.
 func (d *delegate) MergeRemoteState(b []byte, _ bool) { d.receiveClaims(b) }
 
+// receiveClaims decodes a message with leader claims and merges them into the view. It drops and counts an invalid
+// message.
 func (d *delegate) receiveClaims(b []byte) {
 	if len(b) == 0 {
 		return
 	}
 	var claims []Claim
-	if len(b) > maxClaims*maxClaimLen || json.Unmarshal(b, &claims) != nil || len(claims) > maxClaims || slices.ContainsFunc(claims, Claim.isInvalid) {
+	if len(b) > maxClaims*maxClaimLen || json.Unmarshal(b, &claims) != nil ||
+		len(claims) > maxClaims || slices.ContainsFunc(claims, Claim.isInvalid) {
 		d.metrics.rejected.WithLabelValues(rejectedClaims).Inc()
 		return
 	}
 	(*Membership)(d).mergeClaims(claims)
 }
 
-// isInvalid reports whether no member would make this claim.
+// isInvalid reports whether the shard or the node ID of the claim is out of bounds.
 func (c Claim) isInvalid() bool { return c.Shard >= maxClaims || len(c.Node) > maxClaimNodeIDLen }
 
 // GetBroadcasts implements memberlist.Delegate.
@@ -67,11 +71,11 @@ func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 func (d *delegate) LocalState(bool) []byte { return encodeClaims((*Membership)(d).View().Leaders) }
 
 func encodeClaims(claims []Claim) []byte {
-	b, _ := json.Marshal(claims) // claims can always be encoded
+	b, _ := json.Marshal(claims) // Claims can always be encoded.
 	return b
 }
 
-// claimBroadcast sends a claim, and replaces older ones for the same shard.
+// claimBroadcast is a queued leader claim. It replaces older queued claims for the same shard.
 type claimBroadcast struct {
 	claim   Claim
 	encoded []byte
@@ -101,17 +105,23 @@ func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.recordMember(n, Alive) }
 // NotifyLeave implements memberlist.EventDelegate.
 func (d *delegate) NotifyLeave(n *memberlist.Node) { d.recordMember(n, Dead) }
 
+// recordMember updates the view with the metadata and state of a memberlist node.
 func (d *delegate) recordMember(n *memberlist.Node, state State) {
 	memberMeta, err := decodeMeta(n.Meta)
 	started, ok := parseStartTime(n.Name)
 	if err != nil || !ok {
-		return // refused by NotifyAlive
+		return // NotifyAlive has rejected this member.
 	}
 	if state == Dead && memberMeta.Leaving {
 		state = Departed
 	}
 	(*Membership)(d).updateMember(Member{
-		Facts: memberMeta, Gossip: addressOf(n), State: state, Since: time.Now(), Started: time.Unix(0, started), name: n.Name,
+		Facts:   memberMeta,
+		Gossip:  addressOf(n),
+		State:   state,
+		Since:   time.Now(),
+		Started: time.Unix(0, started),
+		name:    n.Name,
 	})
 }
 
@@ -133,7 +143,7 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	return nil
 }
 
-// checkMember returns an error if a member with these facts does not belong to the cluster.
+// checkMember returns an error if a member with this metadata does not belong to the cluster.
 func (c *Config) checkMember(meta *Facts) error {
 	switch {
 	case meta.Role != Node && meta.Role != Router:
@@ -150,7 +160,8 @@ func (c *Config) checkMember(meta *Facts) error {
 		return fmt.Errorf("node %q is not a cluster member", meta.ID)
 	}
 	if incarnation != meta.Incarnation {
-		return fmt.Errorf("node %q is registered with data directory identity %s…, but this process has %s…: the node's data was lost or replaced, or two nodes use the same ID", meta.ID, incarnation, meta.Incarnation)
+		return fmt.Errorf("node %q is registered with data directory identity %s…, but this process has %s…: the node's data was lost or replaced, or two nodes use the same ID",
+			meta.ID, incarnation, meta.Incarnation)
 	}
 	return nil
 }

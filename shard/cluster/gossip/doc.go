@@ -1,23 +1,21 @@
-// Package gossip finds the nodes and routers of a cluster, detects which are alive, and
-// spreads facts about them: addresses, zone, version, whether one is draining, and which
-// node leads which shard. It wraps hashicorp/memberlist (SWIM, Das and others 2002, with
-// Lifeguard) and offers an immutable View.
+// Package gossip discovers the nodes and routers of a cluster, detects which are alive, and spreads their peer
+// addresses and the leader of each shard. It wraps hashicorp/memberlist (SWIM, Das and others 2002, with Lifeguard)
+// and publishes an immutable View.
 //
-// Its data are only hints. Raft and package formation decide who leads and who belongs to
-// the cluster: a member that seems dead is only tried last, and a leader named here is
-// asked whether it leads.
+// The data is only a hint. Raft decides which node leads, and package clusterconfig decides which nodes belong to
+// the cluster. A member that seems dead is still tried, after the others, and a node that is named as a leader
+// rejects requests if it does not lead.
 //
 // # Identity
 //
-// A member's name in memberlist is its ID with its start time. So identity does not depend
-// on addresses: a node that restarts elsewhere has a new name, and the latest start of an
-// ID counts. A node is rejected if its ID is unknown to the cluster, or its data directory
-// or its fixed settings differ.
+// A member's name in memberlist consists of its role, ID and start time, so its identity does not depend on its
+// address. A node that restarts elsewhere gets a new name, and the latest start of an ID wins. A node is rejected
+// if the cluster does not know its ID, or if its incarnation or fixed settings differ.
 //
-// # The greeting
+// # Handshake
 //
-// memberlist silently drops messages with another cluster's label or key. So a joining
-// member first sends a greeting on the same port. The answer has the cluster's ID, from
-// which a router learns it, and the reason if the member would be refused. None of this is
-// secret.
+// memberlist silently drops messages with another cluster's label or key, which would leave a misconfigured member
+// without an explanation. A joining member therefore first sends a handshake to the same port. The response
+// contains the cluster ID, which is how a router learns it, and the reason if the member would be rejected. The
+// handshake contains no secrets.
 package gossip

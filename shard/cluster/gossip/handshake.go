@@ -11,24 +11,24 @@ import (
 	"time"
 )
 
-// A greeting is one question and one answer on a connection of its own: the
-// magic, then for each a length of two bytes and JSON. memberlist's own messages
-// begin with their type, which is never an S.
+// A handshake is one request and one response on a separate TCP connection. The client sends the magic string
+// first. Each message consists of a two-byte length and JSON. The magic cannot be confused with memberlist's
+// messages, which start with a type byte that is never 'S'.
 const (
 	handshakeMagic   = "STKDGSP1"
 	maxHandshakeLen  = 2048
 	handshakeTimeout = 2 * time.Second
 )
 
-// handshakeMessage is the message in both directions.
+// handshakeMessage is both the request and the response of a handshake.
 type handshakeMessage struct {
-	Cluster string `json:"cluster,omitempty"` // empty in the question of a member that does not know
+	Cluster string `json:"cluster,omitempty"` // Empty if the sender does not know its cluster yet.
 	Name    string `json:"name,omitempty"`
-	Facts   *Facts `json:"facts,omitempty"` // of who speaks
+	Facts   *Facts `json:"facts,omitempty"` // The sender's metadata.
 	Refused string `json:"refused,omitempty"`
 }
 
-// dialHandshake sends a greeting to an address.
+// dialHandshake connects to addr and performs a handshake.
 func dialHandshake(ctx context.Context, addr string, req handshakeMessage) (resp handshakeMessage, err error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
@@ -41,15 +41,17 @@ func dialHandshake(ctx context.Context, addr string, req handshakeMessage) (resp
 	_ = c.SetDeadline(deadline)
 	if resp, err = exchangeHandshake(c, req); err != nil {
 		if op := (*net.OpError)(nil); errors.As(err, &op) {
-			op.Source = nil // a port of each attempt's own: the same failure is to read the same, and be logged once
+			// Omit the local port, which changes with each attempt, so that a repeated failure has the same text
+			// and is logged only once.
+			op.Source = nil
 		}
 		return resp, fmt.Errorf("no response from the gossip port: %w", err)
 	}
 	return resp, nil
 }
 
-// exchangeHandshake sends a greeting on an open connection. Another kind of server may close
-// the connection before, during or after that; the error is the same.
+// exchangeHandshake sends req on an open connection and reads the response. A server of another protocol may close
+// the connection at any point, so the caller reports all errors alike.
 func exchangeHandshake(c io.ReadWriter, req handshakeMessage) (resp handshakeMessage, err error) {
 	if _, err := io.WriteString(c, handshakeMagic); err != nil {
 		return resp, err
@@ -60,6 +62,7 @@ func exchangeHandshake(c io.ReadWriter, req handshakeMessage) (resp handshakeMes
 	return readHandshake(c)
 }
 
+// serveHandshake responds to a handshake whose magic has already been read, and closes c.
 func (m *Membership) serveHandshake(c net.Conn) {
 	defer func() { _ = c.Close() }()
 	req, err := readHandshake(c)
@@ -73,10 +76,11 @@ func (m *Membership) serveHandshake(c net.Conn) {
 		resp.Refused = err.Error()
 		m.metrics.rejected.WithLabelValues(rejectedMember).Inc()
 	}
-	_ = writeHandshake(c, resp) // the other side will retry
+	_ = writeHandshake(c, resp) // If this fails, the client retries.
 }
 
-// checkHandshake returns why the sender can't be a member, if so.
+// checkHandshake returns an error if the sender of req cannot be a member. A request without a cluster ID is only a
+// query, and is always accepted.
 func (m *Membership) checkHandshake(req handshakeMessage) error {
 	if req.Cluster == "" {
 		return nil

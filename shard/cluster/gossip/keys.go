@@ -15,24 +15,25 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Keys encrypt and authenticate the gossip with AES-GCM. Messages are encrypted with the
-// first key, and accepted with any. Safe for concurrent use.
+// Keys is the key ring that encrypts and authenticates gossip with AES-GCM. Messages are encrypted with the primary
+// key, which is the first, and can be decrypted with any key. Keys is safe for concurrent use.
 type Keys struct {
 	ring *memberlist.Keyring
 }
 
 const keyFormatHint = "a key is 16, 24 or 32 random bytes in base64; generate one with `head -c 32 /dev/urandom | base64`"
 
-// ReadKeys reads a file with one key per line, the one for encryption first. Empty lines
-// and those that begin with # are ignored. Others must not be able to read the file; its
-// group may, because Kubernetes mounts secrets so.
+// ReadKeys reads a file with one key per line, starting with the primary key. It ignores empty lines and lines that
+// begin with #. The file must not be accessible to other users. Group access is allowed, because Kubernetes mounts
+// secrets that way.
 func ReadKeys(path string) (*Keys, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, fmt.Errorf("read the gossip keys: %w", err)
 	}
 	if info.Mode().Perm()&0o007 != 0 {
-		return nil, fmt.Errorf("the gossip key file %s is world-readable (mode %v): run chmod 600 %[1]s", path, info.Mode().Perm())
+		return nil, fmt.Errorf("the gossip key file %s is world-readable (mode %v): run chmod 600 %[1]s",
+			path, info.Mode().Perm())
 	}
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -45,9 +46,8 @@ func ReadKeys(path string) (*Keys, error) {
 	return keys, nil
 }
 
-// Reload replaces the keys by those in a file, one by one, so that no message is rejected
-// meanwhile. If the file is invalid, nothing changes. It reports whether any key
-// has changed.
+// Reload replaces the keys with those in a file, and reports whether anything changed. It adds new keys before it
+// removes old ones, so that no message is rejected meanwhile. If the file is invalid, the keys stay unchanged.
 func (k *Keys) Reload(path string) (changed bool, err error) {
 	wanted, err := ReadKeys(path)
 	if err != nil {
@@ -78,7 +78,7 @@ func (k *Keys) Reload(path string) (changed bool, err error) {
 	return changed, nil
 }
 
-// All returns the keys, the one for encryption first.
+// All returns the keys, starting with the primary key.
 func (k *Keys) All() [][]byte { return k.ring.GetKeys() }
 
 // Write atomically writes a file for ReadKeys that only its owner can read.
@@ -87,7 +87,7 @@ func (k *Keys) Write(path string) (err error) {
 	if err != nil {
 		return fmt.Errorf("write the gossip keys: %w", err)
 	}
-	defer func() { _ = os.Remove(f.Name()) }() // fails after the rename
+	defer func() { _ = os.Remove(f.Name()) }() // This fails harmlessly after the rename.
 	for _, key := range k.All() {
 		if err == nil {
 			_, err = fmt.Fprintln(f, base64.StdEncoding.EncodeToString(key))
@@ -108,7 +108,7 @@ func (k *Keys) Write(path string) (err error) {
 	return nil
 }
 
-// NewKeys returns keys of which the first encrypts.
+// NewKeys returns a key ring whose primary key is the first argument.
 func NewKeys(all ...[]byte) (*Keys, error) {
 	if len(all) == 0 {
 		return nil, errors.New("no gossip key provided")
@@ -123,7 +123,7 @@ func NewKeys(all ...[]byte) (*Keys, error) {
 // NewKey returns a random key.
 func NewKey() []byte {
 	key := make([]byte, keyBytes)
-	_, _ = rand.Read(key) // never fails
+	_, _ = rand.Read(key) // Read never fails.
 	return key
 }
 
@@ -136,7 +136,7 @@ func KeyName(key []byte) string {
 	return hex.EncodeToString(sum[:keyNameBytes])
 }
 
-// keyNameBytes is enough to distinguish a few keys.
+// keyNameBytes is how many bytes of the hash KeyName uses. It is enough to distinguish a few keys.
 const keyNameBytes = 4
 
 func parseKeys(content []byte) (*Keys, error) {
@@ -158,7 +158,7 @@ func parseKeys(content []byte) (*Keys, error) {
 	return NewKeys(all...)
 }
 
-// parseKey decodes a key.
+// parseKey decodes a base64 key and checks its length.
 func parseKey(text string) ([]byte, error) {
 	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || memberlist.ValidateKey(key) != nil {
@@ -167,10 +167,10 @@ func parseKey(text string) ([]byte, error) {
 	return key, nil
 }
 
-// Add accepts another key.
+// Add adds a key for decryption.
 func (k *Keys) Add(key []byte) error { return k.ring.AddKey(key) }
 
-// Use encrypts with a key that was added before. All members must have it.
+// SetPrimary switches encryption to a key that was added before. All members must already have that key.
 func (k *Keys) Use(key []byte) error {
 	if !k.has(key) {
 		return errors.New("the key is not installed: add it on all members first")
@@ -178,7 +178,7 @@ func (k *Keys) Use(key []byte) error {
 	return k.ring.UseKey(key)
 }
 
-// Remove stops accepting a key. The one for encryption can't be removed.
+// Remove removes a key. The primary key cannot be removed.
 func (k *Keys) Remove(key []byte) error {
 	if bytes.Equal(key, k.ring.GetPrimaryKey()) {
 		return errors.New("the key is in use for encryption: switch to another key first")

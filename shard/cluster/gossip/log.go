@@ -10,15 +10,14 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// memberlist may log a line for each packet, and anybody who reaches the port can send
-// some.
+// The log is rate limited, because memberlist may log a line for each packet that anyone sends to the port.
 const (
-	logRate  = 1 // lines a second
+	logRate  = 1 // In lines per second.
 	logBurst = 20
 )
 
-// logAdapter receives memberlist's log. It counts the lines about rejected messages, and
-// limits how many are logged.
+// logAdapter forwards memberlist's log to slog, with a rate limit. It also counts the lines that report rejected
+// messages.
 type logAdapter struct {
 	logger  *slog.Logger
 	metrics *metrics
@@ -31,13 +30,13 @@ func newLogAdapter(logger *slog.Logger, m *metrics) *logAdapter {
 
 func (l *logAdapter) stdLogger() *log.Logger { return log.New(l, "", 0) }
 
-// logLevelByPrefix maps the prefixes of memberlist's lines to levels here. Its errors are usually
-// faults of others.
+// logLevelByPrefix maps the prefixes of memberlist's log lines to slog levels. The levels are low because
+// memberlist's errors are usually caused by other processes.
 var logLevelByPrefix = map[string]slog.Level{
 	"[DEBUG]": slog.LevelDebug, "[INFO]": slog.LevelDebug, "[WARN]": slog.LevelInfo, "[ERR]": slog.LevelInfo, "[ERROR]": slog.LevelInfo,
 }
 
-// rejectionPatterns maps parts of lines about rejected messages to the reason.
+// rejectionPatterns maps substrings of memberlist's log lines to the reason label of the rejection metric.
 var rejectionPatterns = []struct{ part, reason string }{
 	{"crypt", rejectedEncryption},
 	{" label", rejectedLabel},
@@ -53,7 +52,7 @@ var rejectionPatterns = []struct{ part, reason string }{
 	{"size is", rejectedMessage},
 }
 
-// routinePatterns are parts of lines that come whenever a member is restarted or down.
+// routinePatterns are substrings of the lines that memberlist logs whenever a member restarts or is down.
 var routinePatterns = []string{"unexpected node", "Refuting", "TCP ping", "UDP ping", "Push/Pull with", "Failed to send"}
 
 // Write implements io.Writer.
@@ -64,7 +63,8 @@ func (l *logAdapter) Write(line []byte) (int, error) {
 	if !ok {
 		level, rest = slog.LevelDebug, text
 	}
-	if level > slog.LevelDebug && !l.countRejection(rest) && slices.ContainsFunc(routinePatterns, func(part string) bool { return strings.Contains(rest, part) }) {
+	matches := func(part string) bool { return strings.Contains(rest, part) }
+	if level > slog.LevelDebug && !l.countRejection(rest) && slices.ContainsFunc(routinePatterns, matches) {
 		level = slog.LevelDebug
 	}
 	if level == slog.LevelDebug || l.limit.Allow() {
@@ -73,7 +73,8 @@ func (l *logAdapter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// countRejection counts a line about a rejected message, and reports whether it is one.
+// countRejection increments the rejection metric if a log line is about a rejected message, and reports whether it
+// is.
 func (l *logAdapter) countRejection(text string) bool {
 	for _, s := range rejectionPatterns {
 		if strings.Contains(text, s.part) {

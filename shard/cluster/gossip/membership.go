@@ -15,15 +15,14 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// announceRounds is how many rounds of gossip an announcement waits for. In two of them it was sent to
-// several members, and they pass it on; with few members memberlist would send it to the same ones for
-// longer.
+// announceRounds is how many gossip rounds an announcement waits. After two rounds, several members have received
+// it and pass it on. Waiting longer in a small cluster would only resend it to the same members.
 const announceRounds = 2
 
-// Membership is this process's part in the gossip. All methods are safe for concurrent use.
+// Membership is this process's participation in the gossip. All methods are safe for concurrent use.
 //
-// Goroutines from Start to Close: memberlist's own, one that reads from the port
-// (transport.go), and one that searches for missing members (rejoin.go).
+// Between Start and Close, it runs memberlist's goroutines, the readers of the port (transport.go) and the search
+// for missing members (rejoin.go).
 type Membership struct {
 	cfg       Config
 	name      string
@@ -36,10 +35,10 @@ type Membership struct {
 	done      sync.WaitGroup
 
 	view        atomic.Pointer[View]
-	mu          sync.Mutex // guards the following fields, and writes of view
-	localMeta   Facts      // as published
-	encodedMeta []byte     // now, encoded
-	seedAddrs   []string   // addresses to try for members
+	mu          sync.Mutex // Guards the following fields, and writes to view.
+	localMeta   Facts      // The metadata that this member publishes.
+	encodedMeta []byte     // localMeta, encoded.
+	seedAddrs   []string   // The addresses at which to look for members.
 	viewChanged chan struct{}
 }
 
@@ -56,14 +55,22 @@ func Start(cfg Config) (*Membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Membership{cfg: cfg, name: memberName(cfg.Facts.Role, cfg.Facts.ID, time.Now().UnixNano()), localMeta: cfg.Facts, encodedMeta: meta, seedAddrs: cfg.Join, viewChanged: make(chan struct{})}
+	m := &Membership{
+		cfg:         cfg,
+		name:        memberName(cfg.Facts.Role, cfg.Facts.ID, time.Now().UnixNano()),
+		localMeta:   cfg.Facts,
+		encodedMeta: meta,
+		seedAddrs:   cfg.Join,
+		viewChanged: make(chan struct{}),
+	}
 	m.view.Store(new(View))
 	m.metrics = newMetrics(cfg.Metrics, m.View)
 	m.log = newLogAdapter(cfg.Log, m.metrics)
 	m.queue = memberlist.TransmitLimitedQueue{RetransmitMult: retransmitMultiplier, NumNodes: m.countAlive}
 	m.transport = newTransport(&m.cfg, m.serveHandshake, m.metrics)
-	if m.list, err = memberlist.Create(m.memberlistConfig()); err != nil {
-		_ = m.transport.Shutdown() // the first error matters more
+	m.list, err = memberlist.Create(m.memberlistConfig())
+	if err != nil {
+		_ = m.transport.Shutdown() // The first error matters more.
 		return nil, fmt.Errorf("start gossip on %s: %w", cfg.Port.addr(), err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -72,12 +79,11 @@ func Start(cfg Config) (*Membership, error) {
 	return m, nil
 }
 
-// retransmits, times the logarithm of the number of members, is how often a message is
-// passed on.
+// retransmitMultiplier determines how often a message is retransmitted. It is multiplied by the logarithm of the
+// number of members.
 const retransmitMultiplier = 4
 
-// memberlistConfig returns the configuration of memberlist, based on its defaults for a local
-// network.
+// memberlistConfig returns the configuration for memberlist, based on its defaults for a local network.
 func (m *Membership) memberlistConfig() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name, c.Label = m.name, m.cfg.Cluster
@@ -87,11 +93,14 @@ func (m *Membership) memberlistConfig() *memberlist.Config {
 	c.ProbeInterval, c.ProbeTimeout = m.cfg.Timing.Probe, m.cfg.Timing.Probe/2
 	c.GossipInterval = m.cfg.Timing.Gossip
 	c.TCPTimeout = joinTimeout
-	c.EnableCompression = false // messages are small, and outsiders could send compressed bombs
-	c.Delegate, c.Events, c.Alive = (*delegate)(m), (*delegate)(m), (*delegate)(m)
+	c.EnableCompression = false // Messages are small, and compression would allow decompression bombs.
+	c.Delegate = (*delegate)(m)
+	c.Events = (*delegate)(m)
+	c.Alive = (*delegate)(m)
 	c.Logger = m.log.stdLogger()
 	for _, p := range m.cfg.Allow {
-		c.CIDRsAllowed = append(c.CIDRsAllowed, net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())})
+		network := net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
+		c.CIDRsAllowed = append(c.CIDRsAllowed, network)
 	}
 	if m.cfg.Keys != nil {
 		c.Keyring = m.cfg.Keys.ring
@@ -99,47 +108,46 @@ func (m *Membership) memberlistConfig() *memberlist.Config {
 	return c
 }
 
-// advertisedAddr is the address for other members; "" lets memberlist choose one.
+// advertisedAddr returns the configured address for other members. If ip is empty, the transport chooses one.
 func (m *Membership) advertisedAddr() (ip string, port int) {
 	addr, err := netip.ParseAddrPort(m.cfg.Advertise)
-	if err != nil { // it is empty, or has no port
+	if err != nil { // Advertise is empty or has no port.
 		return m.cfg.Advertise, m.transport.addr().Port
 	}
 	return addr.Addr().String(), int(addr.Port())
 }
 
-// Close announces the departure and ends all goroutines.
+// Close announces that this member is leaving, and stops all goroutines.
 func (m *Membership) Close() error {
 	m.stop()
 	m.done.Wait()
-	// Without this, others could not tell a departure from a crash.
+	// The flag lets other members distinguish a graceful shutdown from a crash.
 	err := m.Update(func(f *Facts) { f.Leaving = true })
-	_ = m.list.Leave(announceRounds * m.cfg.Timing.Gossip) // as in Update
+	_ = m.list.Leave(announceRounds * m.cfg.Timing.Gossip) // A timeout is harmless, as in UpdateMeta.
 	if err = errors.Join(err, m.list.Shutdown()); err != nil {
 		return fmt.Errorf("stop gossip: %w", err)
 	}
 	return nil
 }
 
-// Addr is the address of the gossip port for other members.
+// Addr returns the address at which other members reach the gossip port.
 func (m *Membership) Addr() string {
-	ip, port, _ := m.transport.FinalAdvertiseAddr(m.advertisedAddr()) // it worked at the start
+	ip, port, _ := m.transport.FinalAdvertiseAddr(m.advertisedAddr()) // The same call succeeded in Start.
 	return net.JoinHostPort(ip.String(), strconv.Itoa(port))
 }
 
-// View is the current state of the cluster.
+// View returns the current view of the members and leaders.
 func (m *Membership) View() *View { return m.view.Load() }
 
-// Changed returns a channel that is closed when View changes. Call it before View, to miss
-// no change.
+// Changed returns a channel that is closed when the view changes. To miss no change, call it before View.
 func (m *Membership) Changed() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.viewChanged
 }
 
-// Update changes the published facts, except ID and role. change runs under a lock that memberlist's
-// callbacks take too: it must not wait for anything.
+// UpdateMeta modifies and republishes this member's metadata. change must not modify the ID or role. It also must
+// not block, because it runs under a lock that memberlist's callbacks need.
 func (m *Membership) Update(change func(*Facts)) error {
 	m.mu.Lock()
 	memberMeta := m.localMeta
@@ -152,26 +160,27 @@ func (m *Membership) Update(change func(*Facts)) error {
 	if err != nil {
 		return err
 	}
-	_ = m.list.UpdateNode(announceRounds * m.cfg.Timing.Gossip) // its only error: it is still being sent
+	// An error means only that the broadcast is still in progress.
+	_ = m.list.UpdateNode(announceRounds * m.cfg.Timing.Gossip)
 	return nil
 }
 
-// Meet adds addresses to try for members.
+// AddSeeds adds addresses at which to look for other members.
 func (m *Membership) Meet(addrs ...string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.seedAddrs = append(slices.Clone(m.seedAddrs), addrs...)
 }
 
-// seeds returns the addresses to try for members.
+// seeds returns the addresses at which to look for other members.
 func (m *Membership) seeds() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.seedAddrs
 }
 
-// Lead announces that this node leads shards in their terms. Losing a leadership needs no
-// announcement: the next leader's has a higher term.
+// AnnounceLeadership announces that this node leads the given shards in the given terms. Losing leadership needs no
+// announcement, because the next leader's claim has a higher term.
 func (m *Membership) Lead(claims ...Claim) {
 	for i := range claims {
 		claims[i].Node = m.cfg.Facts.ID
@@ -179,25 +188,27 @@ func (m *Membership) Lead(claims ...Claim) {
 	m.mergeClaims(claims)
 }
 
-// mergeClaims processes claims and passes on the new ones.
+// mergeClaims adds leader claims to the view, and broadcasts those that are new.
 func (m *Membership) mergeClaims(claims []Claim) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	next, fresh := m.View().withClaims(claims)
 	m.publish(next)
-	for _, c := range fresh { // under the lock: an older claim must not replace a newer one in the queue
+	// Queue under the lock, so that an older claim cannot replace a newer one.
+	for _, c := range fresh {
 		m.queue.QueueBroadcast(claimBroadcast{c, encodeClaims([]Claim{c})})
 	}
 }
 
-// updateMember updates a member.
+// updateMember adds or updates a member in the view.
 func (m *Membership) updateMember(member Member) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.publish(m.View().withMember(member))
 }
 
-// publish stores a view unless it is nil. The caller holds mu.
+// publish stores a new view and wakes the callers of Changed. It does nothing if v is nil. The caller must hold
+// m.mu.
 func (m *Membership) publish(v *View) {
 	if v == nil {
 		return
@@ -207,7 +218,7 @@ func (m *Membership) publish(v *View) {
 	m.viewChanged = make(chan struct{})
 }
 
-// countAlive is the number of live members.
+// countAlive returns the number of live nodes and routers.
 func (m *Membership) countAlive() int {
 	v := m.View()
 	return len(v.Alive(Node)) + len(v.Alive(Router))

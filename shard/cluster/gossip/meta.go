@@ -8,32 +8,32 @@ import (
 	"strings"
 )
 
-// MaxFacts is the limit for the encoded facts of a member; memberlist panics beyond it.
+// MaxMetaBytes limits the encoded metadata of a member. memberlist panics on larger metadata.
 const MaxFacts = 512
 
 // Role is the kind of a member.
 type Role string
 
-// Roles.
+// These are the roles of a member.
 const (
 	Node   Role = "node"
 	Router Role = "router"
 )
 
-// Facts is what a member publishes about itself.
+// Meta is the metadata that a member publishes about itself.
 type Facts struct {
 	ID   string `json:"i"`
 	Role Role   `json:"r"`
 	// Incarnation identifies a node's data directory.
 	Incarnation string `json:"n,omitempty"`
-	// Fingerprint has the settings that are fixed for the cluster, such as "16 shards,
-	// formats 1.1.1.1". Members with another one are refused.
+	// Fingerprint describes the fixed settings of the cluster, such as "6 shards, a retention of 15m0s". Nodes with
+	// a different fingerprint are rejected.
 	Fingerprint string `json:"f,omitempty"`
 
-	// Peer is the address of the peer port; empty for a router.
+	// PeerAddr is the address of the peer port. It is empty for a router.
 	Peer string `json:"p,omitempty"`
 
-	Leaving bool `json:"l,omitempty"` // it is leaving the gossip
+	Leaving bool `json:"l,omitempty"` // The member is shutting down gracefully.
 }
 
 func (f *Facts) encode() ([]byte, error) {
@@ -42,14 +42,15 @@ func (f *Facts) encode() ([]byte, error) {
 		return nil, err
 	}
 	if len(b) > MaxFacts {
-		return nil, fmt.Errorf("the gossip metadata of %s %q is %d bytes, but the limit is %d: use shorter hostnames", f.Role, f.ID, len(b), MaxFacts)
+		return nil, fmt.Errorf("the gossip metadata of %s %q is %d bytes, but the limit is %d: use shorter hostnames",
+			f.Role, f.ID, len(b), MaxFacts)
 	}
 	return b, nil
 }
 
 var errInvalidMeta = errors.New("invalid member metadata")
 
-// decodeMeta ignores fields of later versions.
+// decodeMeta decodes and validates a member's metadata. It ignores fields from later versions.
 func decodeMeta(b []byte) (f Facts, err error) {
 	if len(b) > MaxFacts || json.Unmarshal(b, &f) != nil || f.ID == "" {
 		return f, errInvalidMeta
@@ -60,12 +61,13 @@ func decodeMeta(b []byte) (f Facts, err error) {
 // nameSeparator separates the ID and the start time in a member's name. IDs have no @.
 const nameSeparator = "@"
 
-// memberName is unique to one run of a member.
+// memberName returns a member's name in memberlist, which is unique to one run of its process.
 func memberName(role Role, id string, started int64) string {
 	return string(role) + "/" + id + nameSeparator + strconv.FormatInt(started, 36)
 }
 
-// parseStartTime is when the member with this name started; false: it is no such name.
+// parseStartTime extracts the start time, in Unix nanoseconds, from a result of memberName. It returns false if
+// name is malformed.
 func parseStartTime(name string) (started int64, ok bool) {
 	i := strings.LastIndex(name, nameSeparator)
 	if i < 0 {

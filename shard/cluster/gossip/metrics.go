@@ -2,25 +2,26 @@ package gossip
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Reasons for rejecting something.
+// These are the values of the label "reason" of the rejection metric.
 const (
-	rejectedNetwork    = "network"  // from outside of the allowed networks
-	rejectedBusy       = "busy"     // too much at once
-	rejectedOversize   = "oversize" // a packet larger than members send
-	rejectedSilent     = "silent"   // a connection that said nothing
-	rejectedHandshake  = "greeting" // an invalid greeting
-	rejectedMember     = "member"   // one that does not belong to the cluster
-	rejectedClaims     = "claims"   // invalid claims of leadership
-	rejectedLabel      = "label"    // of another cluster
-	rejectedEncryption = "sealed"   // not encrypted with a known key
-	rejectedMessage    = "message"  // invalid for memberlist
+	rejectedNetwork    = "network"  // The sender is outside the allowed networks.
+	rejectedBusy       = "busy"     // Too many packets or connections are pending.
+	rejectedOversize   = "oversize" // The packet is larger than any that a member sends.
+	rejectedSilent     = "silent"   // The connection sent too little data in time.
+	rejectedHandshake  = "greeting" // The handshake is malformed.
+	rejectedMember     = "member"   // The member does not belong to the cluster.
+	rejectedClaims     = "claims"   // The leader claims are invalid.
+	rejectedLabel      = "label"    // The message has another cluster's label.
+	rejectedEncryption = "sealed"   // The message is not encrypted with a known key.
+	rejectedMessage    = "message"  // memberlist cannot parse the message.
 )
 
 var rejectionReasons = []string{
-	rejectedNetwork, rejectedBusy, rejectedOversize, rejectedSilent, rejectedHandshake, rejectedMember, rejectedClaims, rejectedLabel, rejectedEncryption, rejectedMessage,
+	rejectedNetwork, rejectedBusy, rejectedOversize, rejectedSilent, rejectedHandshake,
+	rejectedMember, rejectedClaims, rejectedLabel, rejectedEncryption, rejectedMessage,
 }
 
-// Results of an attempt to join.
+// These are the values of the label "result" of the join metric.
 const (
 	joinOK     = "ok"
 	joinFailed = "failed"
@@ -64,7 +65,7 @@ var membersDesc = prometheus.NewDesc("stockade_gossip_members",
 	"Known gossip members, by role and state: alive, left (shut down gracefully) or dead (not responding).",
 	[]string{"role", "state"}, nil)
 
-// memberCollector counts the members of the view.
+// memberCollector exports the number of members in the view, by role and state.
 type memberCollector struct{ view func() *View }
 
 // Describe implements prometheus.Collector.
@@ -82,7 +83,8 @@ func (c *memberCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	for _, role := range []Role{Node, Router} {
 		for _, state := range []State{Alive, Departed, Dead} {
-			ch <- prometheus.MustNewConstMetric(membersDesc, prometheus.GaugeValue, float64(counts[kind{role, state}]), string(role), string(state))
+			count := float64(counts[kind{role, state}])
+			ch <- prometheus.MustNewConstMetric(membersDesc, prometheus.GaugeValue, count, string(role), string(state))
 		}
 	}
 }

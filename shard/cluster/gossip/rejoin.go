@@ -16,16 +16,18 @@ import (
 const (
 	// joinTimeout limits one attempt to join a member.
 	joinTimeout = 3 * time.Second
-	// initialRejoinInterval is the interval until the first member was found.
+	// initialRejoinInterval is the interval between join attempts while no other member is alive.
 	initialRejoinInterval = time.Second
-	// routerRetention is how long a router that is gone is remembered; a node is while it belongs to the cluster.
+	// routerRetention is how long a dead or departed router stays in the view. A node stays for as long as it
+	// belongs to the cluster.
 	routerRetention = 10 * time.Minute
 )
 
-// rejoinLoop keeps trying missing members until ctx ends. memberlist itself forgets a member
-// half a minute after it seems dead, so that members would stay apart after a long partition.
+// rejoinLoop tries to contact missing members until ctx ends. memberlist forgets a dead member after 30 seconds, so
+// without this loop the two sides of a long partition would never reconnect.
 func (m *Membership) rejoinLoop(ctx context.Context) {
-	loggedErrors := make(map[string]string) // last logged error by address; "": it has failed once
+	// loggedErrors holds the last logged error for each address, or "" after the first failure.
+	loggedErrors := make(map[string]string)
 	for {
 		m.pruneMembers(time.Now().Add(-routerRetention))
 		m.restoreShadowedMembers()
@@ -42,8 +44,9 @@ func (m *Membership) rejoinLoop(ctx context.Context) {
 	}
 }
 
-// restoreShadowedMembers finds members that were hidden by a later process with their id, such as one from a copy of a node's disk.
-// When that has ended, they have no news of their own to tell.
+// restoreShadowedMembers puts live members back into the view after a later process with the same ID has hidden
+// them and exited. Such a process may have been started from a copy of a node's disk. The original member has not
+// changed, so memberlist sends no event for it.
 func (m *Membership) restoreShadowedMembers() {
 	v := m.View()
 	for _, n := range m.list.Members() {
@@ -53,7 +56,7 @@ func (m *Membership) restoreShadowedMembers() {
 	}
 }
 
-// rejoinTargets returns the addresses at which missing members may be.
+// rejoinTargets returns the addresses of dead members. It adds the seed addresses if any member is missing.
 func (m *Membership) rejoinTargets() []string {
 	v := m.View()
 	var targets []string
@@ -68,8 +71,8 @@ func (m *Membership) rejoinTargets() []string {
 	return targets
 }
 
-// tryJoin joins the members at an address. A name may resolve to several addresses, which may
-// change.
+// tryJoin joins the members at target, which may resolve to several addresses. It logs an error from the second
+// consecutive failure on, and only when the error changes.
 func (m *Membership) tryJoin(ctx context.Context, target string, loggedErrors map[string]string) {
 	err := m.join(ctx, target)
 	if ctx.Err() != nil {
@@ -81,7 +84,8 @@ func (m *Membership) tryJoin(ctx context.Context, target string, loggedErrors ma
 		return
 	}
 	if logged, again := loggedErrors[target]; !again {
-		loggedErrors[target] = "" // it may be starting, or not have heard yet that this member joins the cluster
+		// The target may be starting, or may not know yet that this member has joined the cluster.
+		loggedErrors[target] = ""
 	} else if logged != err.Error() {
 		loggedErrors[target] = err.Error()
 		m.cfg.Log.Warn("cannot join cluster member", "address", target, "error", err)
@@ -96,11 +100,15 @@ func (m *Membership) join(ctx context.Context, target string) error {
 	memberMeta := m.currentMeta()
 	var errs []error
 	for _, addr := range addrs {
-		resp, err := dialHandshake(ctx, addr, handshakeMessage{Cluster: m.cfg.Cluster, Name: m.name, Facts: &memberMeta})
+		resp, err := dialHandshake(ctx, addr, handshakeMessage{
+			Cluster: m.cfg.Cluster,
+			Name:    m.name,
+			Facts:   &memberMeta,
+		})
 		switch {
 		case err != nil:
 		case resp.Name == m.name:
-			return nil // this member itself
+			return nil // The address is this member's own.
 		case resp.Refused != "":
 			err = fmt.Errorf("the member at %s rejected this process: %s", addr, resp.Refused)
 		default:
@@ -120,8 +128,8 @@ func (m *Membership) currentMeta() Facts {
 	return m.localMeta
 }
 
-// pruneMembers drops routers that are gone since before a moment, and nodes that are no members of the cluster
-// any more.
+// pruneMembers removes two kinds of member from the view: routers that died or left before the given time, and
+// nodes that no longer belong to the cluster.
 func (m *Membership) pruneMembers(before time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -142,7 +150,7 @@ func (m *Membership) pruneMembers(before time.Time) {
 	}
 }
 
-// resolve returns the addresses for HOST:PORT.
+// resolve looks up the host in a HOST:PORT address, and returns one IP:PORT for each result.
 func resolve(ctx context.Context, target string) ([]string, error) {
 	host, port, err := net.SplitHostPort(target)
 	if err != nil {
@@ -161,13 +169,14 @@ func resolve(ctx context.Context, target string) ([]string, error) {
 	return addrs, nil
 }
 
-// Discover asks the members at some addresses for the ID of their cluster. It fails if none
-// answers, or if they belong to different clusters.
+// DiscoverClusterID asks the members at the given addresses for their cluster ID. It fails if no member responds,
+// or if the members belong to different clusters.
 func Discover(ctx context.Context, join []string) (cluster string, err error) {
 	var where []string
 	err = handshakeAll(ctx, join, func(addr string, resp handshakeMessage) error {
 		if cluster != "" && resp.Cluster != cluster {
-			return fmt.Errorf("the addresses belong to different clusters: %s in cluster %s, %s in cluster %s", strings.Join(where, " and "), cluster, addr, resp.Cluster)
+			return fmt.Errorf("the addresses belong to different clusters: %s in cluster %s, %s in cluster %s",
+				strings.Join(where, " and "), cluster, addr, resp.Cluster)
 		}
 		cluster = resp.Cluster
 		where = append(where, addr)
@@ -176,7 +185,7 @@ func Discover(ctx context.Context, join []string) (cluster string, err error) {
 	return cluster, err
 }
 
-// FindNodes asks at addresses of members for the nodes among them.
+// FindNodes contacts the members at the given addresses, and returns the metadata of those that are nodes.
 func FindNodes(ctx context.Context, join []string) (nodes []Facts, err error) {
 	err = handshakeAll(ctx, join, func(_ string, resp handshakeMessage) error {
 		if resp.Facts != nil && resp.Facts.Role == Node {
@@ -187,7 +196,8 @@ func FindNodes(ctx context.Context, join []string) (nodes []Facts, err error) {
 	return nodes, err
 }
 
-// handshakeAll asks at addresses of members who is there. It fails when nobody answers.
+// handshakeAll performs a handshake with every address that the targets in join resolve to, and passes each
+// response to handle. It fails if no member responds.
 func handshakeAll(ctx context.Context, join []string, handle func(addr string, resp handshakeMessage) error) error {
 	var errs []string
 	responded := false

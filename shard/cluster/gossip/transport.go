@@ -18,30 +18,29 @@ import (
 )
 
 const (
-	// maxPendingConns limits the connections whose purpose is not known yet.
+	// maxPendingConns limits the number of connections that are being identified or are in a handshake.
 	maxPendingConns = 64
-	// identifyTimeout limits how long they may take to show it.
+	// identifyTimeout limits how long a new connection may take to send its first bytes or its handshake.
 	identifyTimeout = 3 * time.Second
 	// packetBacklog is how many packets may wait before further ones are dropped.
 	packetBacklog = 1024
-	// maxPacketBytes limits a packet: memberlist's are at most 1400 bytes, plus label and
-	// encryption.
+	// maxPacketBytes limits the size of a packet. memberlist sends at most 1,400 bytes, plus the label and
+	// encryption overhead.
 	maxPacketBytes = 4096
-	// receiveBufferBytes is the requested size of the kernel's buffer for packets.
+	// receiveBufferBytes is the requested size of the kernel's UDP receive buffer.
 	receiveBufferBytes = 2 << 20
-	// errorPause is the pause after an error of the port.
+	// errorPause is how long to wait after a failed read or accept.
 	errorPause = 50 * time.Millisecond
 )
 
-// Port is an open gossip port: TCP and UDP with the same number. It can be opened before
-// the cluster is known, to detect early that it is in use. The caller must close it unless
-// Start succeeds.
+// Port is an open gossip port, which consists of a TCP and a UDP socket with the same port number. It can be opened
+// before the cluster is known, to detect an address conflict early. The caller must close it unless Start succeeds.
 type Port struct {
 	tcp net.Listener
 	udp net.PacketConn
 }
 
-// Listen opens a port; 0 chooses a free one.
+// Listen opens a gossip port on addr. Port 0 selects a free port.
 func Listen(ctx context.Context, addr string) (*Port, error) {
 	var config net.ListenConfig
 	tcp, err := config.Listen(ctx, "tcp", addr)
@@ -52,7 +51,7 @@ func Listen(ctx context.Context, addr string) (*Port, error) {
 	if err != nil {
 		return nil, errors.Join(err, tcp.Close())
 	}
-	_ = udp.(*net.UDPConn).SetReadBuffer(receiveBufferBytes) // a smaller buffer only loses packets in bursts
+	_ = udp.(*net.UDPConn).SetReadBuffer(receiveBufferBytes) // A smaller buffer only loses packets in bursts.
 	return &Port{tcp, udp}, nil
 }
 
@@ -61,8 +60,8 @@ func (p *Port) Close() error { return errors.Join(p.tcp.Close(), p.udp.Close()) 
 
 func (p *Port) addr() *net.TCPAddr { return p.tcp.Addr().(*net.TCPAddr) }
 
-// transport implements memberlist.Transport on an open port. It drops everything from
-// networks that are not allowed, and handles greetings (greeting.go).
+// transport implements memberlist.Transport on an open port. It drops traffic from networks that are not allowed,
+// and separates handshakes (handshake.go) from memberlist's streams.
 type transport struct {
 	*Port
 	allow          []netip.Prefix
@@ -77,8 +76,8 @@ type transport struct {
 	done           sync.WaitGroup
 }
 
-// newTransport starts to read from the port. It calls answer with each connection that
-// begins with the greeting's magic, which it has read; answer must close the connection.
+// newTransport starts to read from the port. For each connection that begins with the handshake magic, it consumes
+// the magic and calls serveHandshake, which must close the connection.
 func newTransport(cfg *Config, serveHandshake func(net.Conn), m *metrics) *transport {
 	t := &transport{
 		Port: cfg.Port, allow: cfg.Allow, serveHandshake: serveHandshake, metrics: m,
@@ -96,7 +95,7 @@ func (t *transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error)
 	at := t.addr()
 	switch {
 	case ip != "":
-		return net.ParseIP(ip), port, nil // validated before
+		return net.ParseIP(ip), port, nil // Config.validate has checked the address.
 	case !at.IP.IsUnspecified():
 		return at.IP, at.Port, nil
 	}
@@ -169,8 +168,8 @@ func (t *transport) accept() {
 	}
 }
 
-// pauseAfterError waits after an error, such as too many open files, and reports whether the port
-// is closed.
+// pauseAfterError waits briefly if err is not nil, for example after too many open files. It reports whether the
+// port has been closed.
 func (t *transport) pauseAfterError(err error) (closed bool) {
 	if err == nil {
 		return false
@@ -183,7 +182,8 @@ func (t *transport) pauseAfterError(err error) (closed bool) {
 	}
 }
 
-// forwardPacket forwards a copy of a packet.
+// forwardPacket passes a copy of a packet to memberlist. It drops the packet if the sender is not allowed, the
+// packet is too large, or the queue is full.
 func (t *transport) forwardPacket(b []byte, from net.Addr) {
 	if !t.isAllowed(from) {
 		t.metrics.rejected.WithLabelValues(rejectedNetwork).Inc()
@@ -200,6 +200,8 @@ func (t *transport) forwardPacket(b []byte, from net.Addr) {
 	}
 }
 
+// admitConn starts routeConn for a new connection. It closes the connection instead if the sender is not allowed or
+// too many connections are pending.
 func (t *transport) admitConn(c net.Conn) {
 	reason := rejectedBusy
 	if !t.isAllowed(c.RemoteAddr()) {
@@ -219,7 +221,7 @@ func (t *transport) admitConn(c net.Conn) {
 	_ = c.Close()
 }
 
-// routeConn reads the first bytes of a connection to find out its purpose.
+// routeConn reads the first bytes of a connection, and passes it to the handshake handler or to memberlist.
 func (t *transport) routeConn(c net.Conn) {
 	_ = c.SetDeadline(time.Now().Add(identifyTimeout))
 	var head [len(handshakeMagic)]byte

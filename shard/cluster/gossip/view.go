@@ -6,27 +6,27 @@ import (
 	"time"
 )
 
-// State is the known state of a member.
+// State is the liveness of a member, as far as this process knows.
 type State string
 
-// States.
+// These are the states of a member.
 const (
 	Alive    State = "alive"
-	Departed State = "left" // it announced its departure
-	Dead     State = "dead" // it does not answer
+	Departed State = "left" // The member announced that it was leaving.
+	Dead     State = "dead" // The member does not respond.
 )
 
 // Member is a node or a router known by gossip.
 type Member struct {
 	Facts
-	Gossip  string // the address of its gossip port
+	Gossip  string // The address of the member's gossip port.
 	State   State
-	Since   time.Time // start of the state, by this process's clock
-	Started time.Time // by the member's own clock
+	Since   time.Time // When State last changed, by this process's clock.
+	Started time.Time // When the member started, by its own clock.
 	name    string
 }
 
-// Claim is a node's statement that it leads a shard in a term.
+// LeaderClaim is a node's announcement that it leads a shard in a term.
 type Claim struct {
 	Shard uint16 `json:"s"`
 	Term  uint64 `json:"t"`
@@ -35,8 +35,8 @@ type Claim struct {
 
 // View is an immutable snapshot of the cluster.
 type View struct {
-	Members []Member // nodes, then routers, in order of their ids
-	Leaders []Claim  // the newest claim for each shard, in order of the shards
+	Members []Member // Nodes and then routers, each sorted by ID.
+	Leaders []Claim  // The newest claim for each shard, sorted by shard.
 }
 
 // Alive returns the live members with a role.
@@ -58,8 +58,8 @@ func compareMembers(a, b Member) int {
 	return cmp.Or(cmp.Compare(a.Role, b.Role), cmp.Compare(a.ID, b.ID))
 }
 
-// withMember returns a view with an updated member, or nil if nothing has changed. The latest
-// start of an ID counts, of those that are alive.
+// withMember returns a copy of the view in which m is added or updated, or nil if nothing changes. If several
+// processes have the same ID, the one that started last wins, unless it is gone and an earlier one is alive.
 func (v *View) withMember(m Member) *View {
 	i, ok := v.find(m.Role, m.ID)
 	next := &View{Leaders: v.Leaders}
@@ -86,8 +86,8 @@ func (v *View) memberOrZero(i int, ok bool) Member {
 	return v.Members[i]
 }
 
-// withClaims returns a view with newer claims, and these claims. The highest term counts,
-// because its leader was elected by a majority.
+// withClaims returns a copy of the view that includes the claims, and the claims that were new. Both are nil if no
+// claim was new. For each shard, the highest term wins, because its leader was elected last.
 func (v *View) withClaims(claims []Claim) (next *View, fresh []Claim) {
 	leaders := slices.Clone(v.Leaders)
 	for _, c := range claims {

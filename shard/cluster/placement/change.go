@@ -2,31 +2,31 @@ package placement
 
 import "slices"
 
-// Server is a replica as its shard's Raft group has it.
+// Server is a member of a shard's Raft group.
 type Server struct {
 	Name     string
 	Voter    bool
-	CaughtUp bool // it has nearly all that the leader has
+	CaughtUp bool // The server has nearly all of the leader's entries.
 }
 
-// Action is what a shard's leader does next to bring its group to where the table wants it.
+// Action is the next step that a leader takes to make its Raft group match the placement table.
 type Action uint8
 
-// Actions.
+// These are the actions that NextAction can return.
 const (
-	Wait     Action = iota // nothing is to be done, or what was begun takes time
-	Learn                  // add a replica that does not vote
-	Promote                // let it vote
-	Remove                 // remove a replica
-	HandOver               // let this one lead
+	Wait     Action = iota // The group is as wanted, or a new replica is catching up.
+	Learn                  // Add the server as a non-voter.
+	Promote                // Make the server a voter.
+	Remove                 // Remove the server.
+	HandOver               // Transfer leadership to the server.
 )
 
-// Next decides the next change of a group, and which replica it is about. want is the group's row
-// of the table.
+// NextAction returns the next change to a Raft group and the server that it applies to. have lists the current
+// members, and want lists the members that the placement table assigns.
 //
-// There is one change at a time: a new replica votes before an old one leaves, so the group never
-// tolerates less than before. Everything follows from what is there: a leader that takes over in
-// the middle goes on.
+// The group changes one server at a time. A new replica becomes a voter before an old one is removed, so fault
+// tolerance never decreases. The result depends only on the arguments, so a new leader can continue an unfinished
+// move.
 func Next(have []Server, want []string, leader string) (Action, string) {
 	for _, s := range have {
 		wanted := slices.Contains(want, s.Name)

@@ -1,7 +1,7 @@
-// Package placement decides which node hosts which shard.
+// Package placement decides which nodes host each shard.
 //
-// It is a pure planner: node names in, a table out. It reads no clock and no
-// network, so every node that knows the members computes the same table.
+// The package consists of pure functions that use neither a clock nor the network, so every node that knows the
+// members computes the same placement.
 package placement
 
 import (
@@ -14,20 +14,20 @@ import (
 // Node is a node that may host replicas.
 type Node struct {
 	Name string
-	Zone string // what fails together; empty: not known
+	Zone string // The node's failure domain, or empty if it is unknown.
 }
 
-// Table has the names of the hosts by shard. The first host of a shard is the one that should lead
-// it.
+// Table lists the names of the nodes that host each shard, indexed by shard. The first host of a shard is its
+// preferred leader.
 type Table [][]string
 
-// Plan gives every shard its replicas on the nodes, and changes as little of a table as it takes
-// for that and for an even load: the numbers of replicas on two nodes differ by at most one, and the
-// shards that nodes lead are as even as their hosts allow. A shard's replicas are in different zones
-// where that is possible, which goes before an even load. A node that is not among nodes loses
-// its replicas.
+// Plan returns a table that gives each shard the requested number of replicas on the given nodes, with few changes
+// to the current table. Replicas on nodes that are not listed are moved. The goals are, in order of priority:
+//   - The replicas of a shard are in different zones where possible.
+//   - The numbers of replicas on any two nodes differ by at most one.
+//   - The preferred leaders are spread as evenly as the hosts allow.
 //
-// The result depends on the arguments alone, but not on the order of nodes.
+// The result is deterministic, and does not depend on the order of nodes.
 func Plan(nodes []Node, replicas int, current Table) (Table, error) {
 	p := &planner{nodes: make(map[string]Node, len(nodes)), load: make(map[string]int, len(nodes))}
 	for _, n := range nodes {
@@ -61,15 +61,16 @@ func Plan(nodes []Node, replicas int, current Table) (Table, error) {
 	return p.table, nil
 }
 
-// planner is a table in the making.
+// planner holds the table that Plan is building.
 type planner struct {
 	nodes map[string]Node
-	names []string // sorted
+	names []string // The sorted node names.
 	table Table
-	load  map[string]int // replicas by node
+	load  map[string]int // The number of replicas on each node.
 }
 
-// keepValidHosts takes over what may stay of a table.
+// keepValidHosts initializes the table from current. It drops the hosts that no longer exist or exceed the number
+// of replicas.
 func (p *planner) keepValidHosts(current Table, replicas int) {
 	p.table = make(Table, len(current))
 	for s, hosts := range current {
@@ -86,7 +87,8 @@ func (p *planner) addReplica(s int, name string) {
 	p.load[name]++
 }
 
-// bestNewHost is the node that should get another replica of a shard.
+// bestNewHost returns the best node for another replica of shard s. It prefers an unused zone, and then the lowest
+// load.
 func (p *planner) bestNewHost(s int) string {
 	free := slices.DeleteFunc(slices.Clone(p.names), func(n string) bool { return slices.Contains(p.table[s], n) })
 	return slices.MinFunc(free, func(a, b string) int {
@@ -97,14 +99,14 @@ func (p *planner) bestNewHost(s int) string {
 	})
 }
 
-// spreadAcrossZones moves a replica out of a zone that has others of its shard, if a zone is free; false: none
-// is.
+// spreadAcrossZones moves one replica of shard s to another node if fewer replicas then share a zone. It reports
+// whether it moved one.
 func (p *planner) spreadAcrossZones(s int) bool {
 	hosts := p.table[s]
 	for i, from := range slices.Backward(hosts) {
 		rest := slices.Delete(slices.Clone(hosts), i, i+1)
 		p.table[s] = rest
-		to := p.bestNewHost(s) // it may be the same
+		to := p.bestNewHost(s) // This may be the same node.
 		p.table[s] = hosts
 		if p.sameZonePairs(append(rest, to)) < p.sameZonePairs(hosts) {
 			hosts[i] = to
@@ -116,7 +118,7 @@ func (p *planner) spreadAcrossZones(s int) bool {
 	return false
 }
 
-// sameZonePairs counts the pairs of hosts that are in one zone.
+// sameZonePairs returns the number of pairs of hosts that share a zone.
 func (p *planner) sameZonePairs(hosts []string) (pairs int) {
 	for i, a := range hosts {
 		for _, b := range hosts[:i] {
@@ -128,8 +130,8 @@ func (p *planner) sameZonePairs(hosts []string) (pairs int) {
 	return pairs
 }
 
-// balanceReplicas moves a replica from a node with more to one with at least two fewer, unless that would
-// crowd a zone; false: there is none to move.
+// balanceReplicas moves one replica from a node to another that has at least two replicas fewer, unless more
+// replicas would then share a zone. It reports whether it moved one.
 func (p *planner) balanceReplicas() bool {
 	byLoad := slices.Clone(p.names)
 	slices.SortStableFunc(byLoad, func(a, b string) int { return cmp.Compare(p.load[a], p.load[b]) })
@@ -146,8 +148,8 @@ func (p *planner) balanceReplicas() bool {
 	return false
 }
 
-// moveReplica moves a replica of some shard that only one of two nodes hosts: rather one that it does not
-// lead.
+// moveReplica moves one replica between two nodes, for a shard that the target does not host yet. It prefers a
+// shard that the source does not lead, and reports whether it found a shard.
 func (p *planner) moveReplica(from, to string) bool {
 	chosen, position := -1, 0
 	for s, hosts := range p.table {
@@ -170,8 +172,9 @@ func (p *planner) moveReplica(from, to string) bool {
 	return true
 }
 
-// balanceLeaders has a node that leads at least two shards more than another one lead one less, and that one lead one
-// more. Where they share no shard, nodes between them pass one on. False: leaders are as even as hosts allow.
+// balanceLeaders shifts one preferred leadership from a node to another that leads at least two shards fewer. If
+// the two nodes share no shard, the leadership is passed along through other nodes. It returns false if no such
+// shift is possible.
 func (p *planner) balanceLeaders() bool {
 	leads := make(map[string]int)
 	for _, hosts := range p.table {
@@ -193,14 +196,15 @@ func (p *planner) balanceLeaders() bool {
 	return false
 }
 
-// leaderMove makes another host of a shard its leader.
+// leaderMove makes another host the preferred leader of a shard.
 type leaderMove struct {
 	shard int
 	to    string
 }
 
-// findLeaderMoves finds the shortest way to pass the lead of one shard from a node to one that is wanted:
-// each node on the way gets one and gives one.
+// findLeaderMoves returns the shortest chain of moves that passes one leadership from the node from to a node for
+// which wanted is true. Each intermediate node gains one shard and loses another. It returns nil if there is no
+// such chain.
 func (p *planner) findLeaderMoves(from string, wanted func(string) bool) []leaderMove {
 	pathTo := map[string][]leaderMove{from: nil}
 	for queue := []string{from}; len(queue) > 0; queue = queue[1:] {
