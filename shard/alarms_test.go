@@ -10,7 +10,7 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// countAlarms counts a node's alarms about another one.
+// countAlarms returns how many alarms of one kind a leader has raised about a follower.
 func countAlarms(t *testing.T, leader *Node, follower *Node, why string) (sum float64) {
 	t.Helper()
 	families, err := leader.cfg.Metrics.(*prometheus.Registry).Gather()
@@ -32,10 +32,9 @@ func countAlarms(t *testing.T, leader *Node, follower *Node, why string) (sum fl
 	return sum
 }
 
-// Hazard: a follower is wedged while its heartbeats are fine (hashicorp/raft
-// issue 612 was one way to get there, which is switched off). Here the network
-// lets small packets pass and large ones vanish. The leader sounds the alarm for
-// this follower, and not for the other one, which is simply gone.
+// TestStuckFollowerRaisesAlarm covers a follower that accepts heartbeats but no entries. One cause is
+// hashicorp/raft issue 612, in a feature that is disabled here. In this test, the network drops large packets
+// instead. The leader must raise an alarm about that follower, but not about one that is simply down.
 func TestStuckFollowerRaisesAlarm(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 5, 1, func(cfg *Config) { cfg.Replicas = 5 })
@@ -53,28 +52,29 @@ func TestStuckFollowerRaisesAlarm(t *testing.T) {
 		c.net.Swallow(string(stuck.ID()), 3000)
 		c.net.Isolate(string(gone.ID()), true)
 		c.createLargeSKU(leader, 0, "large")
-		began := time.Now()
-		eventually(t, "the alarm is sounded", func() bool { return countAlarms(t, leader, stuck, "stuck") > 0 })
-		if d := time.Since(began); d < 10*time.Second || d > 14*time.Second {
-			t.Errorf("it took %v", d)
+		start := time.Now()
+		eventually(t, "the leader raises an alarm", func() bool { return countAlarms(t, leader, stuck, "stuck") > 0 })
+		if d := time.Since(start); d < 10*time.Second || d > 14*time.Second {
+			t.Errorf("the alarm was raised after %v, want 10s to 14s", d)
 		}
 		if hasSKU(stuck, 0, "large") || !leader.replica(0).isReadyLeader() {
-			t.Error("nothing was wrong, or too much")
+			t.Error("the follower received the entry or the leader is not ready, want a stuck follower and a ready leader")
 		}
 		<-time.After(90 * time.Second)
 		if n := countAlarms(t, leader, stuck, "stuck"); n != 2 {
-			t.Errorf("%v alarms in two and a half minutes", n)
+			t.Errorf("got %v alarms within 90s of the first, want 2 in total", n)
 		}
 		if n := countAlarms(t, leader, gone, "stuck"); n != 0 {
-			t.Errorf("%v alarms about a node that is gone", n)
+			t.Errorf("got %v alarms about a node that is down, want 0", n)
 		}
 		c.net.Swallow(string(stuck.ID()), 0)
 		eventually(t, "the follower has caught up", func() bool { return hasSKU(stuck, 0, "large") })
 	})
 }
 
-// A follower that is often cut off needs one snapshot after the other. That is
-// alarmed on, and its node goes on: to stop it would only make it need the next.
+// TestRepeatedSnapshotsRaiseAlarm covers a follower that is often disconnected and needs a snapshot each time. The
+// leader must raise an alarm. The follower's node must keep running, because a restart would only make it need
+// another snapshot.
 func TestRepeatedSnapshotsRaiseAlarm(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Storage.Trailing = 0 })
@@ -85,25 +85,25 @@ func TestRepeatedSnapshotsRaiseAlarm(t *testing.T) {
 		follower := c.otherNode(leader)
 		for i := range 3 {
 			if n := countAlarms(t, leader, follower, "snapshots"); n != 0 {
-				t.Fatalf("%v alarms after %d snapshots", n, i)
+				t.Fatalf("got %v alarms after %d snapshots, want 0", n, i)
 			}
 			c.net.Isolate(string(follower.ID()), true)
 			for j := range 3 {
 				c.createSKU(leader, 0, fmt.Sprintf("sku-%d-%d", i, j))
 			}
 			must(t, leader.replica(0).group.Raft.Snapshot().Error())
-			<-time.After(5 * time.Second) // the leader tries again and again, which does not count
+			<-time.After(5 * time.Second) // The leader's failed attempts must not count.
 			c.net.Isolate(string(follower.ID()), false)
 			eventually(t, "the follower has caught up", func() bool { return hasSKU(follower, 0, fmt.Sprintf("sku-%d-2", i)) })
 		}
 		if n := countAlarms(t, leader, follower, "snapshots"); n != 1 {
-			t.Errorf("%v alarms", n)
+			t.Errorf("got %v alarms after 3 snapshots, want 1", n)
 		}
 		if len(follower.Fatal()) != 0 {
-			t.Error(<-follower.Fatal())
+			t.Errorf("the follower's node stopped with %v, want it to keep running", <-follower.Fatal())
 		}
 		if c.waitForLeader(0) != leader {
-			t.Error("the leader has changed, the alarms are counted in two places")
+			t.Error("the leader changed, want one leader that counts all alarms")
 		}
 	})
 }

@@ -19,14 +19,14 @@ import (
 	"stockade/shard/storage/simdisk"
 )
 
-// join starts a node that is none of the initial ones.
+// join starts a node that is not one of the initial nodes.
 func (c *testCluster) join(name string) {
 	c.t.Helper()
 	c.disks[name] = simdisk.New(1, func() time.Duration { return 0 })
 	c.start(name)
 }
 
-// changeCluster changes the cluster through any node.
+// changeCluster applies a change to a node, through any other running node.
 func (c *testCluster) changeCluster(op clusterconfig.Op, node string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -39,7 +39,8 @@ func (c *testCluster) changeCluster(op clusterconfig.Op, node string) error {
 	return nil
 }
 
-// describeMisplacement says what is not yet as the cluster wants it, as all running nodes see it; empty: nothing.
+// describeMisplacement describes a replica or leader that does not match the newest configuration on some running
+// node. It returns "" if everything matches.
 func (c *testCluster) describeMisplacement() string {
 	var newest *clusterconfig.Cluster
 	for _, n := range c.nodes {
@@ -54,7 +55,7 @@ func (c *testCluster) describeMisplacement() string {
 		for shard, hosts := range newest.Hosts {
 			r, here := n.replica(allocator.ShardID(shard)), slices.Contains(hosts, name)
 			if here != (r != nil) {
-				return fmt.Sprintf("%s has a replica of shard %d: %v; it shall be on %v", name, shard, !here, hosts)
+				return fmt.Sprintf("%s has a replica of shard %d: %v; the assigned hosts are %v", name, shard, !here, hosts)
 			}
 			if r == nil {
 				continue
@@ -64,17 +65,17 @@ func (c *testCluster) describeMisplacement() string {
 			want := slices.Clone(hosts)
 			slices.Sort(want)
 			if fmt.Sprint(voters) != fmt.Sprint(want) || r.group.Rebuilding() {
-				return fmt.Sprintf("shard %d has the voters %v on %s; it shall be on %v", shard, voters, name, hosts)
+				return fmt.Sprintf("shard %d has the voters %v on %s; the assigned hosts are %v", shard, voters, name, hosts)
 			}
 			if leads := string(n.ID()) == hosts[0]; leads != r.isReadyLeader() {
-				return fmt.Sprintf("%s leads shard %d: %v; it shall be on %v", name, shard, !leads, hosts)
+				return fmt.Sprintf("%s leads shard %d: %v; the assigned hosts are %v", name, shard, !leads, hosts)
 			}
 		}
 	}
 	return ""
 }
 
-// waitForPlacement waits until everything is where it shall be.
+// waitForPlacement waits until all replicas and leaders match the configuration.
 func (c *testCluster) waitForPlacement() {
 	c.t.Helper()
 	deadline := time.Now().Add(2 * time.Minute)
@@ -82,14 +83,14 @@ func (c *testCluster) waitForPlacement() {
 	defer tick.Stop()
 	for what := c.describeMisplacement(); what != ""; what = c.describeMisplacement() {
 		if time.Now().After(deadline) {
-			c.t.Fatal(what)
+			c.t.Fatalf("timed out waiting for the placement to match the configuration: %s", what)
 		}
 		<-tick.C
 	}
 }
 
-// When a change is done all nodes know it, also those that don't have the shard whose log it is in: a new token is
-// good everywhere.
+// TestChangeReachesAllNodes checks that all nodes have a change when Change returns, even nodes without a replica
+// of shard 0. A new API token relies on this to work everywhere immediately.
 func TestChangeReachesAllNodes(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 4, 1, nil)
@@ -100,15 +101,15 @@ func TestChangeReachesAllNodes(t *testing.T) {
 			must(t, c.changeCluster(op, "n4"))
 			for name, n := range c.nodes {
 				if m, _ := n.Cluster().Member("n4"); (m.State == clusterconfig.Drained) != (op == clusterconfig.Drain) {
-					t.Errorf("%s does not know of %s", name, op)
+					t.Errorf("%s has not adopted the change %s, want all nodes to have it", name, op)
 				}
 			}
 		}
 	})
 }
 
-// A cluster that began with one node gets three replicas of each shard when there are three nodes, and
-// spreads over more. Nodes that are removed end, and what they had is deleted.
+// TestAddAndRemoveNodes grows a cluster from one node to five, and then removes two. Each shard must get three
+// replicas once there are three nodes. A removed node must exit and must not start again.
 func TestAddAndRemoveNodes(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		const shards = 4
@@ -125,7 +126,7 @@ func TestAddAndRemoveNodes(t *testing.T) {
 			c.join(fmt.Sprint("n", i+2))
 			c.waitForPlacement()
 			if got := len(c.waitForLeader(0).replica(0).Voters()); got != voters {
-				t.Errorf("with %d nodes there are %d replicas of a shard", i+2, got)
+				t.Errorf("with %d nodes, shard 0 has %d voters, want %d", i+2, got, voters)
 			}
 		}
 		for _, name := range []string{"n1", "n4"} {
@@ -136,27 +137,28 @@ func TestAddAndRemoveNodes(t *testing.T) {
 			delete(c.nodes, name)
 			_, err := Open(t.Context(), c.config(name))
 			assertContains(t, err.Error(), "was removed", "empty data directory")
-			if found, _, err := clusterconfig.Inspect(c.config(name).DataDir); !errors.Is(err, clusterconfig.ErrRemoved) || string(found.NodeID) != name || found.Cluster == nil {
-				t.Errorf("in the directory of a node that was removed is %+v: %v", found, err)
+			found, _, err := clusterconfig.Inspect(c.config(name).DataDir)
+			if !errors.Is(err, clusterconfig.ErrRemoved) || string(found.NodeID) != name || found.Cluster == nil {
+				t.Errorf("Inspect of a removed node returned %+v and %v, want its identity and ErrRemoved", found, err)
 			}
 			c.waitForPlacement()
 			if strings.Contains(log.take(), "new zone") {
-				t.Errorf("%s was removed, and asks to join as a node of its zone", name)
+				t.Errorf("the removed node %s tried to update its zone, want no attempt to join again", name)
 			}
 		}
 		assertContains(t, c.changeCluster(clusterconfig.Remove, "n2").Error(), "3 replicas", "2 nodes", "add a node first")
 		for shard := range allocator.ShardID(shards) {
 			for _, n := range c.nodes {
 				if sku := skuAnchoredOn(shard, shards, "sku"); !hasSKU(n, shard, sku) {
-					t.Errorf("%s lacks %s", n.ID(), sku)
+					t.Errorf("%s lacks %s, want every node to have it", n.ID(), sku)
 				}
 			}
 		}
 	})
 }
 
-// Nodes get their zones by a restart each, one after the other. The cluster knows them then, and no shard has two
-// replicas in one zone any more.
+// TestRestartUpdatesZone assigns zones in a rolling restart. The configuration must record them, and no shard may
+// keep two replicas in one zone.
 func TestRestartUpdatesZone(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		zones := map[string]string{"n1": "x", "n2": "x", "n3": "y", "n4": "z"}
@@ -176,13 +178,13 @@ func TestRestartUpdatesZone(t *testing.T) {
 		}
 		for shard, hosts := range c.nodes["n1"].Cluster().Hosts {
 			if slices.Contains(hosts, "n1") && slices.Contains(hosts, "n2") {
-				t.Errorf("shard %d is on %v, with two replicas in zone x", shard, hosts)
+				t.Errorf("shard %d is on %v, want at most one replica in zone x", shard, hosts)
 			}
 		}
 	})
 }
 
-// A node that lost its disk comes back as a new one of the same name, and takes its place.
+// TestLostNodeIsReplaced checks that a node with an empty disk can replace the lost node with the same ID.
 func TestLostNodeIsReplaced(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
@@ -193,19 +195,20 @@ func TestLostNodeIsReplaced(t *testing.T) {
 		assertContains(t, c.changeCluster(clusterconfig.Replace, "n2").Error(), "n2 because it is running")
 		c.stop("n2")
 		must(t, os.RemoveAll(c.config("n2").DataDir))
-		eventually(t, "n2 is missed", func() bool { return c.changeCluster(clusterconfig.Replace, "n2") == nil })
+		eventually(t, "n2 can be replaced", func() bool { return c.changeCluster(clusterconfig.Replace, "n2") == nil })
 		c.join("n2")
 		c.waitForPlacement()
 		if !hasSKU(c.nodes["n2"], 0, "a") {
-			t.Error("the new node lacks what was written before")
+			t.Error("the replacement lacks an earlier write, want it to have all data")
 		}
 		c.stop("n1")
-		c.createSKU(c.waitForLeader(0), 0, "b") // it counts
+		c.createSKU(c.waitForLeader(0), 0, "b") // This needs the replacement's vote.
 	})
 }
 
-// A machine that is gone refuses no connection, and lets who asks it wait. The cluster is changed all the same within the
-// time of a request, also if the node that is asked has to find out who decides.
+// TestChangeWithUnresponsiveNode covers a dead machine, which lets connections time out instead of refusing them. A
+// change must still complete within the request timeout, even through a node that must first find the leader of
+// shard 0.
 func TestChangeWithUnresponsiveNode(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 6, nil)
@@ -213,29 +216,30 @@ func TestChangeWithUnresponsiveNode(t *testing.T) {
 		defer c.stopAll()
 		c.waitForPlacement()
 		if leader := c.waitForLeader(0).ID(); leader != "n3" {
-			t.Fatalf("%s leads, and would be asked before n1", leader)
+			t.Fatalf("%s leads shard 0, want n3, which sorts after the unresponsive n1", leader)
 		}
 		c.stop("n1")
-		silent, err := c.net.Host("n1").Listen("n1") // and accepts nobody
+		silent, err := c.net.Host("n1").Listen("n1") // The listener never accepts a connection.
 		must(t, err)
 		defer silent.Close()
 		asked := c.nodes["n2"]
-		eventually(t, "n1 is missed", func() bool { // also by the leader, which decides
+		eventually(t, "n2 and the leader have lost their connections to n1", func() bool {
 			return !slices.Contains(asked.peers.connectedIDs(), "n1") && !slices.Contains(c.waitForLeader(0).peers.connectedIDs(), "n1")
 		})
-		for shard := range allocator.ShardID(6) { // the first change needs all of them led
+		for shard := range allocator.ShardID(6) { // The first change needs a leader in every shard.
 			eventually(t, "another node leads", func() bool {
 				return asked.replica(shard).isReadyLeader() || c.nodes["n3"].replica(shard).isReadyLeader()
 			})
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), shardrpc.DefaultTimeout/2) // the router has looked at the cluster before
+		// A router uses part of its timeout before the change.
+		ctx, cancel := context.WithTimeout(t.Context(), shardrpc.DefaultTimeout/2)
 		defer cancel()
 		_, err = asked.Change(ctx, clusterconfig.Change{Op: clusterconfig.Replace, Node: "n1"})
 		must(t, err)
 	})
 }
 
-// A drained node leads nothing, until it is to lead again.
+// TestDrainedNodeLeadsNothing checks that a drained node gives up all its shards, and leads again after Undrain.
 func TestDrainedNodeLeadsNothing(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 3, nil)

@@ -9,8 +9,8 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// Three nodes form a cluster, elect, commit, lose a leader, go on, and find
-// everything again after a restart of all.
+// TestClusterSurvivesFailoverAndRestart checks that three nodes keep all committed writes through the loss of the
+// leader and a restart of all nodes.
 func TestClusterSurvivesFailoverAndRestart(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
@@ -18,7 +18,7 @@ func TestClusterSurvivesFailoverAndRestart(t *testing.T) {
 		defer c.stopAll()
 		first := c.waitForLeader(0)
 		if res := c.createSKU(first, 0, "before"); !res.Created {
-			t.Fatalf("not created: %+v", res)
+			t.Fatalf("PutSKU returned %+v, want Created", res)
 		}
 
 		c.net.Isolate(string(first.ID()), true)
@@ -26,7 +26,7 @@ func TestClusterSurvivesFailoverAndRestart(t *testing.T) {
 		delete(c.nodes, string(first.ID()))
 		second := c.waitForLeader(0)
 		c.createSKU(second, 0, "between")
-		eventually(t, "the cut-off leader steps down", func() bool { return !lost.replica(0).group.Leading() })
+		eventually(t, "the isolated leader steps down", func() bool { return !lost.replica(0).group.Leading() })
 		c.net.Isolate(string(first.ID()), false)
 		c.nodes[string(first.ID())] = lost
 		eventually(t, "the former leader catches up", func() bool { return hasSKU(lost, 0, "between") })
@@ -37,7 +37,7 @@ func TestClusterSurvivesFailoverAndRestart(t *testing.T) {
 		c.createSKU(c.waitForLeader(0), 0, "after")
 		for _, n := range c.nodes {
 			if n.Cluster().ID != id {
-				t.Errorf("%s is in cluster %s, was in %s", n.ID(), n.Cluster().ID, id)
+				t.Errorf("%s is in cluster %s after the restart, want %s", n.ID(), n.Cluster().ID, id)
 			}
 			for _, sku := range []string{"before", "between", "after"} {
 				eventually(t, string(n.ID())+" has "+sku, func() bool { return hasSKU(n, 0, sku) })
@@ -46,8 +46,8 @@ func TestClusterSurvivesFailoverAndRestart(t *testing.T) {
 	})
 }
 
-// Many groups share one port; each gets a leader, and every node can have a
-// command applied on every shard.
+// TestManyGroups checks that many Raft groups can share one port. Each must elect a leader and accept commands
+// through every node.
 func TestManyGroups(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		const shards = 8
@@ -59,7 +59,7 @@ func TestManyGroups(t *testing.T) {
 				shard := allocator.ShardID(s)
 				c.waitForLeader(shard)
 				if res := c.createSKU(n, shard, skuAnchoredOn(shard, shards, name)); !res.Created {
-					t.Fatalf("shard %d through %s: %+v", s, name, res)
+					t.Fatalf("PutSKU on shard %d through %s returned %+v, want Created", s, name, res)
 				}
 			}
 		}
@@ -76,20 +76,20 @@ func TestCommitTimeoutDelaysNothing(t *testing.T) {
 		leader := c.waitForLeader(0)
 		var slowest, idle time.Duration
 		for i := range 20 {
-			began := time.Now()
+			start := time.Now()
 			c.createSKU(leader, 0, fmt.Sprintf("sku-%d", i))
-			slowest = max(slowest, time.Since(began))
-			eventually(t, "all know it", func() bool { return c.allHaveSKU(fmt.Sprintf("sku-%d", i)) })
-			idle = max(idle, time.Since(began))
+			slowest = max(slowest, time.Since(start))
+			eventually(t, "all replicas have the SKU", func() bool { return c.allHaveSKU(fmt.Sprintf("sku-%d", i)) })
+			idle = max(idle, time.Since(start))
 		}
 		if slowest > 20*time.Millisecond {
-			t.Errorf("a commit took %v", slowest)
+			t.Errorf("the slowest commit took %v, want at most 20ms", slowest)
 		}
 		if idle > 30*time.Millisecond {
-			t.Errorf("followers of an idle leader were %v behind", idle)
+			t.Errorf("followers of an idle leader lagged by %v, want at most 30ms", idle)
 		}
 
-		// With an entry every 10 ms they are one entry behind.
+		// With one entry every 10 ms, followers lag by at most one entry.
 		pace := time.NewTicker(10 * time.Millisecond)
 		defer pace.Stop()
 		var late int
@@ -101,7 +101,7 @@ func TestCommitTimeoutDelaysNothing(t *testing.T) {
 			}
 		}
 		if late > 5 {
-			t.Errorf("followers were more than one entry behind %d times of 50", late)
+			t.Errorf("followers lagged by more than one entry %d times out of 50, want at most 5", late)
 		}
 		t.Logf("commit %v, idle followers %v", slowest, idle)
 	})

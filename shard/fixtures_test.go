@@ -14,9 +14,10 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// A node opens the data directory of each format: its identity, the cluster, the journal with the votes, a
-// snapshot, and log entries of all kinds. Without the snapshot all entries are applied again. Then the cluster
-// can use the newest format.
+// TestDataDirFixtures checks that a node opens a data directory of each format. A fixture contains the identity,
+// the cluster configuration, the write-ahead log with the votes, a snapshot, and all kinds of log entries. The test
+// also runs without the snapshot, so that all entries are replayed. The cluster must then upgrade to the newest
+// format.
 func TestDataDirFixtures(t *testing.T) {
 	formattest.Fixtures(t, "node", func() []byte { return newDataDir(t) }, func(t *testing.T, _ format.Version, b []byte) {
 		for _, snapshots := range []bool{true, false} {
@@ -34,7 +35,7 @@ func TestDataDirFixtures(t *testing.T) {
 				n := c.waitForLeader(0)
 				for _, sku := range []string{"restored", "in-the-snapshot", "in-the-log"} {
 					if !hasSKU(n, 0, sku) {
-						t.Errorf("with snapshots: %v: %s is missing", snapshots, sku)
+						t.Errorf("SKU %s is missing (snapshots kept: %v), want it to exist", sku, snapshots)
 					}
 				}
 				_, err = n.Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: format.Newest})
@@ -44,7 +45,7 @@ func TestDataDirFixtures(t *testing.T) {
 	})
 }
 
-// newDataDir is a data directory in a zip file. A backup was restored there.
+// newDataDir returns a zipped data directory into which a backup was restored.
 func newDataDir(t *testing.T) []byte {
 	var packed, backup bytes.Buffer
 	simtime.Test(t, func(t *testing.T) {

@@ -27,10 +27,10 @@ import (
 	"stockade/shard/transport/peernet"
 )
 
-// testSegment is small, so that tests use many.
+// testSegment is a small WAL segment size, so that tests use many segments.
 const testSegment = 64 << 10
 
-// testLogger writes to the test's log, if the test is verbose.
+// testLogger returns a logger that writes to standard error in verbose tests, and otherwise discards its output.
 func testLogger(t testing.TB) *slog.Logger {
 	if !testing.Verbose() {
 		return slog.New(slog.DiscardHandler)
@@ -38,27 +38,34 @@ func testLogger(t testing.TB) *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// futureClock lets virtual time, which begins in the year 2000, pass for today.
+// futureClock adds 50 years to virtual time, which starts in 2000, so that the wall clock looks plausible.
 type futureClock struct{ raftfsm.Clock }
 
 func (c futureClock) Wall() time.Time { return c.Clock.Wall().AddDate(50, 0, 0) }
 
-// testCluster is some nodes in this process, with their directories.
+// testCluster is a cluster of in-process nodes on a simulated network.
 type testCluster struct {
 	t             testing.TB
 	net           *memnet.Network
 	base          Config
 	dir           string
-	nodes         map[string]*Node // those that run
-	addrPrefix    string           // put before the addresses they listen on
+	nodes         map[string]*Node // The running nodes.
+	addrPrefix    string           // Prepended to each node's listen address.
 	disks         map[string]*simdisk.Disk
-	configureNode func(*Config) // may adapt the configuration of one node
+	configureNode func(*Config) // If set, it modifies the configuration of each node.
 }
 
-// newTestCluster prepares a cluster of nodes n1, n2, … in memory; nothing runs
-// yet. change may adapt the configuration of all.
+// newTestCluster prepares a cluster of nodes n1, n2 and so on, without starting them. If change is not nil, it
+// modifies the configuration that all nodes share.
 func newTestCluster(t testing.TB, size, shards int, change func(*Config)) *testCluster {
-	c := &testCluster{t: t, net: memnet.New(), base: DefaultConfig(), dir: t.TempDir(), nodes: map[string]*Node{}, disks: map[string]*simdisk.Disk{}}
+	c := &testCluster{
+		t:     t,
+		net:   memnet.New(),
+		base:  DefaultConfig(),
+		dir:   t.TempDir(),
+		nodes: map[string]*Node{},
+		disks: map[string]*simdisk.Disk{},
+	}
 	for i := range size {
 		name := fmt.Sprintf("n%d", i+1)
 		c.base.Initial = append(c.base.Initial, clusterconfig.Peer{ID: shardrpc.NodeID(name), Addr: name})
@@ -74,7 +81,7 @@ func newTestCluster(t testing.TB, size, shards int, change func(*Config)) *testC
 	return c
 }
 
-// config is the configuration of one node.
+// config returns the configuration of one node.
 func (c *testCluster) config(name string) Config {
 	cfg := c.base
 	cfg.NodeID = shardrpc.NodeID(name)
@@ -91,7 +98,7 @@ func (c *testCluster) config(name string) Config {
 	return cfg
 }
 
-// must ends a test that went wrong.
+// must fails the test if err is not nil.
 func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
@@ -99,7 +106,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// start opens nodes side by side, which the forming of a cluster needs.
+// start opens nodes concurrently, which is necessary for them to form a cluster.
 func (c *testCluster) start(names ...string) {
 	c.t.Helper()
 	var wg sync.WaitGroup
@@ -110,7 +117,7 @@ func (c *testCluster) start(names ...string) {
 			defer cancel()
 			n, err := Open(ctx, c.config(name))
 			if err != nil {
-				c.t.Errorf("open %s: %v", name, err)
+				c.t.Errorf("Open(%s) returned %v, want no error", name, err)
 				return
 			}
 			mu.Lock()
@@ -138,7 +145,7 @@ func (c *testCluster) startAll() {
 func (c *testCluster) stop(name string) {
 	c.t.Helper()
 	if err := c.nodes[name].Close(context.Background()); err != nil {
-		c.t.Errorf("close %s: %v", name, err)
+		c.t.Errorf("Close of %s returned %v, want no error", name, err)
 	}
 	delete(c.nodes, name)
 }
@@ -152,7 +159,7 @@ func (c *testCluster) stopAll() {
 	for name, n := range c.nodes {
 		wg.Go(func() {
 			if err := n.Close(context.Background()); err != nil {
-				c.t.Errorf("close %s: %v", name, err)
+				c.t.Errorf("Close of %s returned %v, want no error", name, err)
 			}
 		})
 	}
@@ -160,7 +167,7 @@ func (c *testCluster) stopAll() {
 	clear(c.nodes)
 }
 
-// eventually polls until f is true. In virtual time the pauses cost nothing.
+// eventually polls until f returns true, and fails the test after 30 seconds. In virtual time, the waiting is free.
 func eventually(t testing.TB, what string, f func() bool) {
 	t.Helper()
 	const limit, pause = 30 * time.Second, 5 * time.Millisecond
@@ -169,13 +176,13 @@ func eventually(t testing.TB, what string, f func() bool) {
 	defer tick.Stop()
 	for !f() {
 		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", limit, what)
+			t.Fatalf("timed out after %v waiting until %s", limit, what)
 		}
 		<-tick.C
 	}
 }
 
-// waitForLeader waits until one of the running nodes leads a shard and is ready.
+// waitForLeader waits until a running node is the ready leader of a shard, and returns that node.
 func (c *testCluster) waitForLeader(shard allocator.ShardID) *Node {
 	c.t.Helper()
 	var found *Node
@@ -191,13 +198,13 @@ func (c *testCluster) waitForLeader(shard allocator.ShardID) *Node {
 	return found
 }
 
-// createSKU creates a SKU on a shard through any node, and returns the result.
+// createSKU creates a SKU with 100 units on a shard through the node via, and returns the result.
 func (c *testCluster) createSKU(via *Node, shard allocator.ShardID, sku string) allocator.Result {
 	c.t.Helper()
 	return c.apply(via, shard, putSKU(sku, 100).AppendTo(nil))
 }
 
-// createLargeSKU does so with a command of more than 4,000 bytes.
+// createLargeSKU is like createSKU, but uses a command of more than 4,000 bytes.
 func (c *testCluster) createLargeSKU(via *Node, shard allocator.ShardID, sku string) allocator.Result {
 	c.t.Helper()
 	command := putSKU(sku, 100)
@@ -205,14 +212,15 @@ func (c *testCluster) createLargeSKU(via *Node, shard allocator.ShardID, sku str
 	return c.apply(via, shard, command.AppendTo(nil))
 }
 
-// apply has a command applied.
+// apply proposes a command through the node via and returns its result. It fails the test if the command is not
+// applied.
 func (c *testCluster) apply(via *Node, shard allocator.ShardID, command []byte) allocator.Result {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	r := via.Dispatcher().Do(ctx, shard, command)
 	if r.Outcome != shardrpc.Applied {
-		c.t.Fatalf("shard %d: outcome %v, reason %v", shard, r.Outcome, r.Reason)
+		c.t.Fatalf("the proposal to shard %d has outcome %v with reason %v, want Applied", shard, r.Outcome, r.Reason)
 	}
 	var res allocator.Result
 	if err := allocator.DecodeResult(r.Result, &res); err != nil {
@@ -221,7 +229,7 @@ func (c *testCluster) apply(via *Node, shard allocator.ShardID, command []byte) 
 	return res
 }
 
-// skuAnchoredOn is a name for a SKU whose anchor is the shard.
+// skuAnchoredOn returns a SKU that starts with name and has the given anchor shard.
 func skuAnchoredOn(shard allocator.ShardID, shards int, name string) string {
 	for i := 0; ; i++ {
 		sku := fmt.Sprintf("%s-%d", name, i)
@@ -240,25 +248,25 @@ func putSKU(sku string, units allocator.Quantity) *allocator.PutSKU {
 	}
 }
 
-// replica is this node's replica of a shard.
+// replica returns the node's replica of a shard, or nil if there is none.
 func (n *Node) replica(s allocator.ShardID) *replica { return n.replicas.get(s) }
 
-// server is the replica's id in Raft.
+// server returns the replica's Raft server ID.
 func (r *replica) server() raft.ServerID { return r.env.group.Self }
 
-// status is what the node tells about itself.
+// status returns the node's own status.
 func (n *Node) status() shardrpc.Status {
-	s, _ := n.Local().Status(context.Background()) // it never fails
+	s, _ := n.Local().Status(context.Background()) // The local call never fails.
 	return s
 }
 
-// hasSKU reports whether a node's replica has a SKU in its applied state.
+// hasSKU reports whether a SKU exists in the applied state of a node's replica.
 func hasSKU(n *Node, shard allocator.ShardID, sku string) (known bool) {
 	n.replica(shard).fsm.Read(func(s *ledger.State) { known = s.Bucket(allocator.SKU(sku)).Known })
 	return known
 }
 
-// copyDir copies a directory, to damage the copy.
+// copyDir copies a directory recursively.
 func copyDir(t testing.TB, from, to string) {
 	t.Helper()
 	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
@@ -266,7 +274,7 @@ func copyDir(t testing.TB, from, to string) {
 	}
 }
 
-// readAll reads a file.
+// readAll returns the content of a file.
 func readAll(t testing.TB, path string) []byte {
 	t.Helper()
 	f, err := os.Open(path)
@@ -281,7 +289,7 @@ func readAll(t testing.TB, path string) []byte {
 	return b
 }
 
-// otherNode is a running node that is not n.
+// otherNode returns any running node except n.
 func (c *testCluster) otherNode(n *Node) *Node {
 	for _, o := range c.nodes {
 		if o != n {
@@ -291,7 +299,7 @@ func (c *testCluster) otherNode(n *Node) *Node {
 	return nil
 }
 
-// shiftedClock is a wall clock that can be set while the monotonic one goes on.
+// shiftedClock is a clock whose wall time can be shifted without affecting its monotonic time.
 type shiftedClock struct {
 	raftfsm.Clock
 	offset atomic.Int64
@@ -299,8 +307,8 @@ type shiftedClock struct {
 
 func (c *shiftedClock) Wall() time.Time { return c.Clock.Wall().Add(time.Duration(c.offset.Load())) }
 
-// slowNetwork is a network on which each packet takes delay. Streams of Raft can be
-// paused alone.
+// slowNetwork returns a network on which each packet takes delay. Its peernet streams, which carry Raft, can be
+// paused separately.
 func slowNetwork(delay time.Duration) *memnet.Network {
 	return memnet.NewOver(memnet.NewWires(func() time.Duration { return delay }, []byte(peernet.Magic)))
 }

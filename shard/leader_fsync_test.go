@@ -10,8 +10,9 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// A leader's sync runs beside those of its followers, and nothing is committed without it: neither on
-// the followers' word, nor when the leader is the only one who votes.
+// TestCommitWaitsForLeaderFsync checks that no entry commits before the leader's own fsync, which runs in parallel
+// with those of the followers. This must hold even if all followers have acknowledged the entry, and if the leader
+// is the only voter.
 func TestCommitWaitsForLeaderFsync(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
@@ -36,11 +37,11 @@ func TestCommitWaitsForLeaderFsync(t *testing.T) {
 				}
 				<-time.After(time.Second)
 				if len(answer) > 0 || hasSKU(leader, 0, "a") {
-					t.Error("it was committed without the leader's disk")
+					t.Error("the entry was committed before the leader's fsync, want it to wait")
 				}
 				disk.Stall(false)
 				if r := <-answer; r.Outcome != shardrpc.Applied {
-					t.Errorf("outcome %v, reason %v", r.Outcome, r.Reason)
+					t.Errorf("the proposal has outcome %v with reason %v, want Applied", r.Outcome, r.Reason)
 				}
 			})
 		})

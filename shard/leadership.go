@@ -110,7 +110,7 @@ func (l *leadership) forEachTerm(ctx context.Context, lead func(term context.Con
 // the start, because a leader that is stuck in a leadership transfer never becomes ready.
 func (r *replica) leadTerm(ctx context.Context) {
 	term := r.group.Raft.CurrentTerm()
-	began := time.Now()
+	start := time.Now()
 	r.log.Info("won the election; applying earlier log entries", "term", term)
 	defer r.log.Info("no longer the leader", "term", term)
 	r.proposer.Stop(r.notReadyReason())
@@ -125,7 +125,7 @@ func (r *replica) leadTerm(ctx context.Context) {
 	if !r.prepareToLead(ctx, term) {
 		return
 	}
-	r.log.Info("leader", "term", term, "ready_after", time.Since(began))
+	r.log.Info("leader", "term", term, "ready_after", time.Since(start))
 	r.env.onLeaderReady(r.shard, term)
 	background.Go(func() { newPlacer(r, term).run(ctx) })
 	r.stock.Run(ctx) // This blocks until the term ends.

@@ -22,8 +22,8 @@ import (
 	"stockade/shard/storage/simdisk"
 )
 
-// stallDisk has the disk of a replica's node not answer, until the returned function is called. If the
-// replica leads, it writes at once.
+// stallDisk blocks the disk of a replica's node until release is called. If the replica is the leader, stallDisk
+// also starts a write.
 func stallDisk(r *replica) (release func()) {
 	disk := r.env.cfg.Files.(*simdisk.Disk)
 	disk.Stall(true)
@@ -33,9 +33,9 @@ func stallDisk(r *replica) (release func()) {
 	return sync.OnceFunc(func() { disk.Stall(false) })
 }
 
-// Hazard: a leader with a hung disk keeps its leadership for ever (issues 503
-// and 666). Without a deadline it still leads after a minute, and nobody sells;
-// with it, the node ends itself and the others take over.
+// TestLeaderWithAHungDisk covers a hazard of hashicorp/raft (issues 503 and 666): a leader with a hung disk never
+// steps down. Without a write timeout, the shard is still unavailable after a minute. With one, the node stops and
+// the other nodes take over.
 func TestLeaderWithAHungDisk(t *testing.T) {
 	t.Run("without a deadline", func(t *testing.T) {
 		simtime.Test(t, func(t *testing.T) {
@@ -49,16 +49,16 @@ func TestLeaderWithAHungDisk(t *testing.T) {
 			defer cancel()
 			command := putSKU("a", 1).AppendTo(nil)
 			if r := leader.Dispatcher().Do(ctx, 0, command); r.Outcome == shardrpc.Applied {
-				t.Fatal("it was applied without a disk")
+				t.Fatal("the command was applied while the disk hung, want it to fail")
 			}
 			if !leader.replica(0).group.Leading() {
-				t.Fatal("Raft has learned to step down: the deadline may be let go")
+				t.Fatal("the leader stepped down, want it to stay; if Raft now handles a hung disk, the write timeout may be unnecessary")
 			}
 			release()
 			c.apply(leader, 0, command)
 		})
 	})
-	t.Run("with it", func(t *testing.T) {
+	t.Run("with a deadline", func(t *testing.T) {
 		simtime.Test(t, func(t *testing.T) {
 			c := newTestCluster(t, 3, 1, nil)
 			c.startAll()
@@ -69,26 +69,27 @@ func TestLeaderWithAHungDisk(t *testing.T) {
 			defer release()
 			delete(c.nodes, string(leader.ID()))
 			defer leader.Close(context.Background())
-			began := time.Now()
+			start := time.Now()
 			assertContains(t, (<-leader.Fatal()).Error(), "cannot write to", "has not responded for 10s")
-			if d := time.Since(began); d > 10*time.Second {
-				t.Errorf("it took %v", d)
+			if d := time.Since(start); d > 10*time.Second {
+				t.Errorf("the node stopped after %v, want at most 10s", d)
 			}
 			next := c.waitForLeader(0)
-			if d := time.Since(began); d > 13*time.Second {
-				t.Errorf("the others took over after %v", d)
+			if d := time.Since(start); d > 13*time.Second {
+				t.Errorf("failover took %v, want at most 13s", d)
 			}
 			c.createSKU(next, 0, "after")
 			if !hasSKU(next, 0, "before") {
-				t.Error("what was acknowledged is gone")
+				t.Error("the new leader lacks an acknowledged write, want it to survive")
 			}
 			release()
 		})
 	})
 }
 
-// Hazard: NotifyCh blocks Raft. Notices are taken while a term is led, and each ends the term
-// before it. Only the newest one is led then.
+// TestLeadershipNotificationsNeverBlockRaft covers the hazard that an unread NotifyCh blocks Raft. Notifications
+// must be read even while the leader's duties run. Each one cancels the previous term, and only the latest term is
+// led afterwards.
 func TestLeadershipNotificationsNeverBlockRaft(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		l, notices := newLeadership(), make(chan bool)
@@ -108,25 +109,25 @@ func TestLeadershipNotificationsNeverBlockRaft(t *testing.T) {
 		}
 		synctest.Wait()
 		if first.Err() == nil || l.setReady(first, 1) || l.readyTerm.Load() != 0 {
-			t.Error("a term that was lost goes on")
+			t.Error("a lost term is still active, want it to be canceled")
 		}
 		next <- struct{}{}
 		newest := <-terms
 		synctest.Wait()
 		if newest.Err() != nil || !l.setReady(newest, 1001) || l.readyTerm.Load() != 1001 {
-			t.Error("the newest term is not led")
+			t.Error("the latest term is not active, want it to become ready")
 		}
 		cancel()
 		synctest.Wait()
 		if newest.Err() == nil || l.readyTerm.Load() != 0 {
-			t.Error("the term outlives the replica")
+			t.Error("the term is still active after the replica stopped, want it to be canceled")
 		}
-		next <- struct{}{} // there is no other term
+		next <- struct{}{} // No further term is pending.
 	})
 }
 
-// On gaining leadership: first everything that was committed is applied, then
-// the replica is ready. A restarted replica has its whole log to apply.
+// TestReadyMeansApplied checks that a new leader becomes ready only after it has applied all committed entries. The
+// restarted replica must apply its whole log.
 func TestReadyMeansApplied(t *testing.T) {
 	const entries = 400
 	c := newTestCluster(t, 1, 1, nil)
@@ -139,20 +140,20 @@ func TestReadyMeansApplied(t *testing.T) {
 	c.startAll()
 	defer c.stopAll()
 	r := c.nodes["n1"].replica(0)
-	for !r.isReadyLeader() { // as tightly as possible
+	for !r.isReadyLeader() { // Spin, to observe the first moment of readiness.
 		if r.group.Leading() && r.proposer == nil {
-			t.Fatal("it leads before it has a proposer")
+			t.Fatal("the replica leads without a proposer, want the proposer to exist first")
 		}
 	}
 	for i := range entries {
 		if !hasSKU(c.nodes["n1"], 0, fmt.Sprintf("sku-%d", i)) {
-			t.Fatalf("ready without sku-%d", i)
+			t.Fatalf("the leader is ready without sku-%d, want all entries to be applied", i)
 		}
 	}
 }
 
-// Ready is for one term: a replica that has lost its term and won another is
-// not made ready for the first.
+// TestReadyForOneTerm checks that a replica cannot become ready for a term that has ended, even if it leads a later
+// one.
 func TestReadyForOneTerm(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
@@ -160,35 +161,34 @@ func TestReadyForOneTerm(t *testing.T) {
 		defer c.stopAll()
 		r := c.waitForLeader(0).replica(0)
 		if err := r.tryPrepareToLead(t.Context(), r.group.Raft.CurrentTerm()-1); err == nil {
-			t.Error("it is ready for a term that is over")
+			t.Error("tryPrepareToLead succeeded for an earlier term, want an error")
 		}
 		over, cancel := context.WithCancel(t.Context())
 		cancel()
 		if err := r.tryPrepareToLead(over, r.group.Raft.CurrentTerm()); err == nil {
-			t.Error("it is ready for a term that is over, by its context")
+			t.Error("tryPrepareToLead succeeded with a canceled context, want an error")
 		}
 		must(t, r.tryPrepareToLead(t.Context(), r.group.Raft.CurrentTerm()))
 	})
 }
 
-// Hazard: Raft's VerifyLeader asks only whether others still follow, counts those
-// who have no vote, and takes old answers. A barrier is an entry of the log: it
-// passes when what was committed before is applied here, and not while the state
-// machine is behind. (In real time: a mutex is held, which virtual time does not
-// see.)
+// TestBarrierMeansApplied checks that a barrier completes only after all earlier committed entries are applied.
+// Raft's VerifyLeader would not guarantee that, and it also counts non-voters and old responses. The test runs in
+// real time, because virtual time does not advance while a goroutine waits for a mutex.
 func TestBarrierMeansApplied(t *testing.T) {
 	c := newTestCluster(t, 1, 1, nil)
 	c.startAll()
 	defer c.stopAll()
 	n := c.waitForLeader(0)
 	r := n.replica(0)
-	c.createSKU(n, 0, "before") // after the entry that opens the term, which would be taken for the one below
-	began, release := make(chan struct{}), make(chan struct{})
-	go r.fsm.Read(func(*ledger.State) { // nothing is applied meanwhile
-		close(began)
+	// Wait for the term's first entry, so that it is not mistaken for the one below.
+	c.createSKU(n, 0, "before")
+	start, release := make(chan struct{}), make(chan struct{})
+	go r.fsm.Read(func(*ledger.State) { // This blocks the state machine.
+		close(start)
 		<-release
 	})
-	<-began
+	<-start
 	before := r.group.Raft.CommitIndex()
 	put := make(chan raftfsm.Completion, 1)
 	r.proposer.Submit(&raftfsm.Item{
@@ -199,22 +199,22 @@ func TestBarrierMeansApplied(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
 	defer cancel()
 	if err := r.group.Barrier(ctx); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("the barrier has passed what is not applied: %v", err)
+		t.Errorf("Barrier returned %v while an entry was not applied, want DeadlineExceeded", err)
 	}
 	soon, cancelSoon := context.WithTimeout(context.Background(), 200*time.Millisecond)
 	defer cancelSoon()
 	if err := r.tryPrepareToLead(soon, r.group.Raft.CurrentTerm()); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("the replica is ready to lead without what is committed: %v", err)
+		t.Errorf("tryPrepareToLead returned %v while an entry was not applied, want DeadlineExceeded", err)
 	}
 	close(release)
 	must(t, r.group.Barrier(context.Background()))
 	if !hasSKU(n, 0, "a") {
-		t.Error("the barrier has passed without what was committed before")
+		t.Error("an earlier committed entry is not applied after Barrier, want it to be applied")
 	}
 	<-put
 }
 
-// Raft is set up so that a replica that is removed does not shut down.
+// TestRemovedReplicaKeepsRunning checks that Raft does not shut down a replica that is removed from its group.
 func TestRemovedReplicaKeepsRunning(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
@@ -226,17 +226,17 @@ func TestRemovedReplicaKeepsRunning(t *testing.T) {
 		delete(c.nodes, string(leader.ID()))
 		c.waitForLeader(0)
 		if s := r.group.Raft.State(); s != raft.Follower {
-			t.Errorf("the removed replica is %v", s)
+			t.Errorf("the removed replica is in state %v, want Follower", s)
 		}
 		c.nodes[string(leader.ID())] = leader
 	})
 }
 
-// The leader and since when it leads are known on every node.
+// TestLeaderIsKnown checks that the status of every node names the leader and the time of its election.
 func TestLeaderIsKnown(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
-		began := time.Now()
+		start := time.Now()
 		c.startAll()
 		defer c.stopAll()
 		for s := range 2 {
@@ -244,28 +244,29 @@ func TestLeaderIsKnown(t *testing.T) {
 			for _, n := range c.nodes {
 				eventually(t, "the leader is known", func() bool {
 					st := n.status().Shards[s]
-					return st.Leader == leader.ID() && st.LeaderSince.After(began) && len(st.Voters) == 3 && st.CommitIndex > 0
+					return st.Leader == leader.ID() && st.LeaderSince.After(start) && len(st.Voters) == 3 && st.CommitIndex > 0
 				})
 			}
 		}
 	})
 }
 
-// TestColdStartAgreesOnATime: after a stop of all nodes a minority of wrong clocks, fast, slow or never set, changes nothing.
-// A leader to whom too few tell their time serves nobody: its log time could be hours ahead.
+// TestColdStartAgreesOnATime checks that, after a restart of all nodes, a minority of fast, slow or unset clocks
+// does not affect log time. A leader that gets too few wall clocks must not serve, because its log time could be
+// hours ahead.
 func TestColdStartAgreesOnATime(t *testing.T) {
 	own := time.Unix(2_000_000_000, 0)
-	never := time.Unix(10, 0).Sub(own) // a machine without a battery
+	never := time.Unix(10, 0).Sub(own) // The clock of a machine without a battery.
 	for _, tt := range []struct {
 		voters int
-		walls  []time.Duration // of the others, relative to ours
+		walls  []time.Duration // The clocks of the other nodes, relative to this one.
 		ok     bool
 		want   time.Duration
 	}{
 		{1, nil, true, 0},
 		{3, nil, false, 0},
 		{3, []time.Duration{time.Hour}, true, 0},
-		{3, []time.Duration{-time.Hour}, true, -time.Hour}, // nobody knows which is right
+		{3, []time.Duration{-time.Hour}, true, -time.Hour}, // Either clock could be the right one.
 		{3, []time.Duration{never}, true, 0},
 		{3, []time.Duration{-time.Hour, time.Second}, true, 0},
 		{3, []time.Duration{time.Hour, time.Second}, true, time.Second},
@@ -277,22 +278,24 @@ func TestColdStartAgreesOnATime(t *testing.T) {
 	} {
 		got, err := quorumWallTime(append(shiftedTimes(own, tt.walls), own), tt.voters)
 		if (err == nil) != tt.ok || tt.ok && got != own.Add(tt.want) {
-			t.Errorf("%v of %d: %v, %v", tt.walls, tt.voters, got.Sub(own), err)
+			t.Errorf("quorumWallTime(%v, %d voters) returned offset %v and error %v, want offset %v and success %v",
+				tt.walls, tt.voters, got.Sub(own), err, tt.want, tt.ok)
 		}
 	}
 	if got, err := quorumWallTime(shiftedTimes(own, []time.Duration{never, never}), 3); err != nil || !got.IsZero() {
-		t.Errorf("no clock was ever set: %v, %v", got, err)
+		t.Errorf("quorumWallTime of unset clocks returned %v and error %v, want the zero time", got, err)
 	}
 }
 
-func shiftedTimes(own time.Time, by []time.Duration) (walls []time.Time) {
-	for _, d := range by {
+func shiftedTimes(own time.Time, offsets []time.Duration) (walls []time.Time) {
+	for _, d := range offsets {
 		walls = append(walls, own.Add(d))
 	}
 	return walls
 }
 
-// TestFailedLeadershipTransfersBackOff: the node that should lead has a disk too slow to be elected, and each attempt pauses the sale.
+// TestFailedLeadershipTransfersBackOff gives the preferred leader a disk that is too slow to win an election. Each
+// attempt to transfer leadership pauses sales, so the attempts must become less frequent.
 func TestFailedLeadershipTransfersBackOff(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var slow atomic.Bool
@@ -311,10 +314,10 @@ func TestFailedLeadershipTransfersBackOff(t *testing.T) {
 		slow.Store(true)
 		<-time.After(5 * time.Minute)
 		if n := strings.Count(log.take(), "leadership transfer failed"); n == 0 || n > 8 {
-			t.Errorf("%d attempts failed", n)
+			t.Errorf("%d leadership transfers failed in 5 minutes, want 1 to 8", n)
 		}
 		slow.Store(false)
 		<-time.After(leaderTransferDelay << maxTransferDelayDoublings)
-		eventually(t, "it leads when its disk is mended", func() bool { return c.waitForLeader(0).ID() == "n1" })
+		eventually(t, "n1 leads once its disk is fast again", func() bool { return c.waitForLeader(0).ID() == "n1" })
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// logBuffer is a log in memory that several nodes may write to.
+// logBuffer is an in-memory log that is safe for concurrent use.
 type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -24,7 +24,7 @@ func (b *logBuffer) Write(p []byte) (int, error) {
 	return b.text.Write(p)
 }
 
-// take gives what was logged and forgets it.
+// take returns and clears the logged text.
 func (b *logBuffer) take() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -32,7 +32,7 @@ func (b *logBuffer) take() string {
 	return b.text.String()
 }
 
-// That streams to a node end when it is stopped is not worth a line of the log.
+// TestStreamsEndQuietlyAtAStop checks that a stopping node logs no warnings about its closing streams.
 func TestStreamsEndQuietlyAtAStop(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var log logBuffer
@@ -42,18 +42,18 @@ func TestStreamsEndQuietlyAtAStop(t *testing.T) {
 		c.startAll()
 		defer c.stopAll()
 		leader := c.waitForLeader(0)
-		c.createSKU(leader, 0, "a") // so every follower has a stream of the leader
+		c.createSKU(leader, 0, "a") // This opens a stream from the leader to each follower.
 		name := string(c.otherNode(leader).ID())
 		log.take()
 		c.stop(name)
-		if said := log.take(); strings.Contains(said, "node="+name) {
-			t.Errorf("a follower that stops says: %s", said)
+		if logged := log.take(); strings.Contains(logged, "node="+name) {
+			t.Errorf("the stopping follower logged %q, want no warnings", logged)
 		}
 	})
 }
 
-// TestLostQuorumIsLoggedOnce names the nodes that can't be reached, with their addresses, and
-// Raft's messages about the same are for debugging.
+// TestLostQuorumIsLoggedOnce checks that one warning names the unreachable nodes and their addresses, and that
+// Raft's messages about the outage stay at debug level.
 func TestLostQuorumIsLoggedOnce(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var log logBuffer
@@ -67,29 +67,29 @@ func TestLostQuorumIsLoggedOnce(t *testing.T) {
 		c.stop("n3")
 		log.take()
 		time.Sleep(time.Minute)
-		said := log.take()
-		if n := strings.Count(said, "no quorum: n2 and n3 cannot be reached"); n != 1 || !strings.Contains(said, "n2=n2,n3=n3") {
-			t.Errorf("it is said %d times: %s", n, said)
+		logged := log.take()
+		if n := strings.Count(logged, "no quorum: n2 and n3 cannot be reached"); n != 1 || !strings.Contains(logged, "n2=n2,n3=n3") {
+			t.Errorf("the lost quorum was logged %d times, want once with the addresses:\n%s", n, logged)
 		}
-		if strings.Contains(said, "raft: ") {
-			t.Errorf("Raft says the same: %s", said)
+		if strings.Contains(logged, "raft: ") {
+			t.Errorf("Raft logged the outage above debug level, want no such messages:\n%s", logged)
 		}
 		c.start("n2")
-		eventually(t, "one node less is down", func() bool {
-			said += log.take()
-			return strings.Contains(said, `msg="n3 cannot be reached`)
+		eventually(t, "only n3 is logged as unreachable", func() bool {
+			logged += log.take()
+			return strings.Contains(logged, `msg="n3 cannot be reached`)
 		})
 		c.start("n3")
 		c.createSKU(c.waitForLeader(0), 0, "a")
 		time.Sleep(time.Minute)
-		if said += log.take(); strings.Contains(said, "raft: ") {
-			t.Errorf("elections and replicas that catch up look like trouble: %s", said)
+		if logged += log.take(); strings.Contains(logged, "raft: ") {
+			t.Errorf("Raft logged the recovery above debug level, want no such messages:\n%s", logged)
 		}
 	})
 }
 
-// TestMovedNodeIsLoggedAsUnreachable: a node that has moved dials the others, and they still look for it at
-// its old address. They have a connection, but can't ask it everything.
+// TestMovedNodeIsLoggedAsUnreachable covers a node that dials its peers from a new address, while they still dial
+// the old one. The peers have a connection to it but cannot send HTTP requests, so they must log a warning.
 func TestMovedNodeIsLoggedAsUnreachable(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var log logBuffer
@@ -101,7 +101,7 @@ func TestMovedNodeIsLoggedAsUnreachable(t *testing.T) {
 		c.waitForLeader(0)
 		c.nodes["n1"].peers.Relocate("n2", "old")
 		c.net.Break("n1", "n2")
-		eventually(t, "n1 names n2", func() bool {
+		eventually(t, "n1 logs that n2 is unreachable", func() bool {
 			return strings.Contains(log.take(), `msg="n2 cannot be reached; start the nodes that are down, or, if addresses have changed`)
 		})
 	})

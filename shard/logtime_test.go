@@ -11,13 +11,12 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// Log time must go on over restarts. An idle shard's last stamp is old; a
-// follower that restarts replays it, also within its leader's term, and must not
-// take it for the present. Here both followers restart after 20 idle minutes and
-// then the leader stops: whoever follows must not be 20 minutes behind.
+// TestLogTimeOutlivesRestarts checks that log time keeps advancing across restarts. The last timestamp of an idle
+// shard is old, and a restarted follower must not take it for the current time. Both followers restart after two
+// idle minutes, and then the leader stops. The next leader's log time must not be two minutes behind.
 func TestLogTimeOutlivesRestarts(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		// The true clocks of the bubble: the wall clock says what log time is.
+		// Use the unshifted virtual clock, so that log time should equal time.Now.
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Clock = simtime.Clock{} })
 		c.startAll()
 		defer c.stopAll()
@@ -36,14 +35,14 @@ func TestLogTimeOutlivesRestarts(t *testing.T) {
 		now, warm := second.replica(0).logTime.clock.Reading()
 		behind := time.Since(time.UnixMilli(int64(now)))
 		if !warm || behind > time.Second {
-			t.Errorf("the new leader's log time is %v behind; warm: %v", behind, warm)
+			t.Errorf("the new leader's log time is %v behind (known: %v), want at most 1s", behind, warm)
 		}
 	})
 }
 
-// One of the nodes that are asked for their clocks does not answer, and is waited for. The
-// clocks of the others must not be as old as that afterwards: after a start of all nodes log
-// time would be late by it for good.
+// TestFetchedClocksAdvanceWhileWaiting requests the clocks of two nodes, one of which does not respond. The other
+// node's clocks must be advanced by the time spent waiting. Otherwise, log time would lag permanently after a
+// restart of all nodes.
 func TestFetchedClocksAdvanceWhileWaiting(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Clock = simtime.Clock{} })
@@ -52,27 +51,27 @@ func TestFetchedClocksAdvanceWhileWaiting(t *testing.T) {
 		defer c.stopAll()
 		c.createSKU(c.waitForLeader(0), 0, "sku")
 		asked := c.nodes["n2"].replica(0)
-		eventually(t, "who is asked knows log time", func() bool { return asked.logTime.now() != 0 })
+		eventually(t, "n2 knows log time", func() bool { return asked.logTime.now() != 0 })
 		c.net.Wires().Pause("n3", true)
-		began, ctx := time.Now(), t.Context()
+		start, ctx := time.Now(), t.Context()
 		ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 		defer cancel()
 		all := c.nodes["n1"].peers.fetchStatuses(ctx, []shardrpc.NodeID{"n2", "n3"})
-		if took := time.Since(began); len(all) != 1 || took < statusTimeout {
-			t.Fatalf("%d answers after %v: nobody was waited for", len(all), took)
+		if took := time.Since(start); len(all) != 1 || took < statusTimeout {
+			t.Fatalf("got %d statuses after %v, want 1 after the timeout of %v", len(all), took, statusTimeout)
 		}
-		const way = 20 * time.Millisecond
-		if age := time.Since(all[0].WallClock).Abs(); age > way {
-			t.Errorf("a wall clock is %v away from the others", age)
+		const tolerance = 20 * time.Millisecond
+		if age := time.Since(all[0].WallClock).Abs(); age > tolerance {
+			t.Errorf("the fetched wall clock is off by %v, want at most %v", age, tolerance)
 		}
-		if late := asked.logTime.now() - all[0].Shards[0].LogTime; late < -1 || late > allocator.Millis(way.Milliseconds()) {
-			t.Errorf("log time is %d ms late", late)
+		if late := asked.logTime.now() - all[0].Shards[0].LogTime; late < -1 || late > allocator.Millis(tolerance.Milliseconds()) {
+			t.Errorf("the fetched log time is %d ms behind, want at most %v", late, tolerance)
 		}
 	})
 }
 
-// A leader that does not know log time takes it from whoever knows, before any
-// wall clock: here all of them are an hour ahead of log time.
+// TestLogTimeComesBeforeWallClocks checks that a restarted replica prefers the log time of another replica to any
+// wall clock. All wall clocks are an hour ahead of log time.
 func TestLogTimeComesBeforeWallClocks(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		wall := &shiftedClock{Clock: simtime.Clock{}}
@@ -92,13 +91,14 @@ func TestLogTimeComesBeforeWallClocks(t *testing.T) {
 		}
 		now, _ := r.logTime.clock.Reading()
 		if ahead := time.Until(time.UnixMilli(int64(now))); ahead > time.Minute {
-			t.Errorf("log time jumped %v ahead with the wall clocks", ahead)
+			t.Errorf("log time jumped %v ahead with the wall clocks, want at most 1m", ahead)
 		}
 	})
 }
 
-// After a start of all nodes a leader has to ask others for the time. One that looks for them
-// where they are no longer, but has been dialled by them, leaves its shards to those.
+// TestLeaderWithoutLogTimeTransfersLeadership restarts the cluster with a wrong address for n2 on n1. Node n1 can
+// win elections over the connection that n2 dials, but cannot request n2's clock. It must transfer its shards to
+// n2.
 func TestLeaderWithoutLogTimeTransfersLeadership(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		const shards = 8

@@ -11,8 +11,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// A follower with less memory than the others is full. Its leader hears of it and takes no new reservations, until
-// there is room again.
+// TestFullFollowerStopsNewReservations checks that the leader rejects new reservations for as long as a follower is
+// at its memory limit.
 func TestFullFollowerStopsNewReservations(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var used atomic.Uint64
@@ -27,13 +27,17 @@ func TestFullFollowerStopsNewReservations(t *testing.T) {
 		c.waitForPlacement()
 		leader := c.waitForLeader(0)
 		if leader.ID() == "n3" {
-			t.Fatal("the follower leads")
+			t.Fatal("n3 is the leader, want it to be a follower")
 		}
 		c.createSKU(leader, 0, "a")
 		next := 0
 		reserve := func() shardrpc.Response {
 			next++
-			command := &allocator.Reserve{Key: allocator.Key{byte(next), byte(next >> 8)}, TTL: 1000, Lines: []allocator.Line{{SKU: "a", Quantity: 1}}}
+			command := &allocator.Reserve{
+				Key:   allocator.Key{byte(next), byte(next >> 8)},
+				TTL:   1000,
+				Lines: []allocator.Line{{SKU: "a", Quantity: 1}},
+			}
 			return leader.Dispatcher().Do(context.Background(), 0, command.AppendTo(nil))
 		}
 		for _, step := range []struct {
@@ -41,7 +45,7 @@ func TestFullFollowerStopsNewReservations(t *testing.T) {
 			want shardrpc.Outcome
 		}{{0.9, shardrpc.Applied}, {1, shardrpc.NotApplied}, {0.9, shardrpc.Applied}} {
 			used.Store(math.Float64bits(step.used))
-			eventually(t, "reservations are taken only if there is room", func() bool { return reserve().Outcome == step.want })
+			eventually(t, "reservations are accepted only below the memory limit", func() bool { return reserve().Outcome == step.want })
 		}
 	})
 }

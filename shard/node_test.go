@@ -22,7 +22,7 @@ import (
 	"stockade/shard/transport/peerport"
 )
 
-// Three real nodes on loopback.
+// TestNodesOnTCP runs three nodes on real loopback connections.
 func TestNodesOnTCP(t *testing.T) {
 	c := newTestCluster(t, 3, 2, func(cfg *Config) { cfg.Clock = nil })
 	taken := &reservedPorts{}
@@ -34,10 +34,12 @@ func TestNodesOnTCP(t *testing.T) {
 	for i, p := range c.base.Initial {
 		wg.Go(func() {
 			cfg := c.config(string(p.ID))
-			cfg.Network, cfg.Listen, cfg.Metrics = taken, p.Addr, prometheus.NewRegistry()
+			cfg.Network = taken
+			cfg.Listen = p.Addr
+			cfg.Metrics = prometheus.NewRegistry()
 			n, err := Open(context.Background(), cfg)
 			if err != nil {
-				t.Errorf("open %s: %v", p.ID, err)
+				t.Errorf("Open(%s) returned %v, want no error", p.ID, err)
 				return
 			}
 			nodes[i] = n
@@ -62,8 +64,8 @@ func TestNodesOnTCP(t *testing.T) {
 	}
 }
 
-// reservedPorts is TCP on listeners that were opened before, so that their ports
-// can be written into the lists.
+// reservedPorts is a TCP network whose listeners are opened in advance, so that their ports can be put into the
+// configuration.
 type reservedPorts struct {
 	peerport.TCP
 	mu   sync.Mutex
@@ -94,7 +96,7 @@ func (p *reservedPorts) Listen(addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// checkMetrics looks for the series that every node has.
+// checkMetrics checks that a node exports the basic metrics.
 func checkMetrics(t *testing.T, n *Node) {
 	t.Helper()
 	families, err := n.cfg.Metrics.(*prometheus.Registry).Gather()
@@ -110,14 +112,14 @@ func checkMetrics(t *testing.T, n *Node) {
 	}
 	for _, f := range families {
 		if name := f.GetName(); strings.HasPrefix(name, "stockade_data_") && f.GetMetric()[0].GetGauge().GetValue() <= 0 {
-			t.Errorf("%s has no %s", n.ID(), name)
+			t.Errorf("%s reports 0 or less for %s, want a positive value", n.ID(), name)
 		}
 	}
 	if have["stockade_data_free_bytes"] != 1 || have["stockade_data_size_bytes"] != 1 {
-		t.Errorf("%s does not say how full its disk is", n.ID())
+		t.Errorf("%s lacks a disk space metric, want the free and the total size", n.ID())
 	}
 	if have["stockade_log_write_seconds"] != 1 {
-		t.Errorf("%s has no log write times", n.ID())
+		t.Errorf("%s lacks stockade_log_write_seconds, want one series", n.ID())
 	}
 }
 
@@ -152,16 +154,16 @@ func TestConfigIsValidated(t *testing.T) {
 		cfg.Initial = append([]clusterconfig.Peer{}, good.Initial...)
 		tt.change(&cfg)
 		if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("%s: %v, want %q", name, err, tt.want)
+			t.Errorf("%s: Validate returned %v, want an error containing %q", name, err, tt.want)
 		}
 		if _, err := Open(context.Background(), cfg); err == nil {
-			t.Errorf("%s: opened", name)
+			t.Errorf("%s: Open succeeded, want an error", name)
 		}
 	}
 }
 
-// A graceful stop answers everyone: each proposal is applied or certainly not,
-// and leadership is handed over, so that the others go on at once.
+// TestGracefulStop checks that a graceful stop leaves no proposal with an unknown outcome, and transfers leadership
+// so that no election timeout is needed.
 func TestGracefulStop(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 4, nil)
@@ -179,31 +181,31 @@ func TestGracefulStop(t *testing.T) {
 				Done:     func(a raftfsm.Completion) { answers <- a },
 			})
 		}
-		began := time.Now()
+		start := time.Now()
 		c.stop(string(leader.ID()))
 		for range 100 {
 			if a := <-answers; a.Outcome == shardrpc.Unknown {
-				t.Errorf("an answer is unknown: %+v", a)
+				t.Errorf("a proposal completed with %+v, want a known outcome", a)
 			}
 		}
 		for s := range 4 {
 			c.waitForLeader(allocator.ShardID(s))
 		}
-		if d := time.Since(began); d > 400*time.Millisecond {
-			t.Errorf("the others took over after %v, which is an election", d)
+		if d := time.Since(start); d > 400*time.Millisecond {
+			t.Errorf("the other nodes took over after %v, want at most 400ms", d)
 		}
 	})
 }
 
-// A node that is stopped while it waits for others to form a cluster leaves
-// nothing behind that keeps it from starting again.
+// TestStopWhileForming checks that a node can start again after it was stopped while waiting for the other initial
+// nodes.
 func TestStopWhileForming(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 2, 1, nil)
 		ctx, cancel := context.WithCancel(context.Background())
 		time.AfterFunc(time.Second, cancel)
 		if _, err := Open(ctx, c.config("n1")); !errors.Is(err, context.Canceled) {
-			t.Fatalf("got %v", err)
+			t.Fatalf("Open returned %v, want context.Canceled", err)
 		}
 		c.startAll()
 		defer c.stopAll()
@@ -211,8 +213,8 @@ func TestStopWhileForming(t *testing.T) {
 	})
 }
 
-// Only some nodes host a shard when there are more nodes than replicas; all can
-// reach it.
+// TestMoreNodesThanReplicas checks that each shard is on only three of five nodes, and is reachable through all
+// five.
 func TestMoreNodesThanReplicas(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		const shards = 5
@@ -227,7 +229,7 @@ func TestMoreNodesThanReplicas(t *testing.T) {
 				}
 			}
 			if hosts != 3 {
-				t.Errorf("shard %d has %d hosts", s, hosts)
+				t.Errorf("shard %d has %d hosts, want 3", s, hosts)
 			}
 			for name, n := range c.nodes {
 				c.createSKU(n, s, skuAnchoredOn(s, shards, name))
@@ -236,7 +238,8 @@ func TestMoreNodesThanReplicas(t *testing.T) {
 	})
 }
 
-// A damaged journal keeps the node from starting, and moving it away has all replicas rebuilt.
+// TestCorruptWAL checks that a node with a corrupt write-ahead log does not start, and that it rebuilds all
+// replicas after the log is moved away.
 func TestCorruptWAL(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
@@ -250,28 +253,29 @@ func TestCorruptWAL(t *testing.T) {
 		corruptByte(t, filepath.Join(dir, "000001.log"), 0.0002)
 		assertContains(t, mustRejectCorruptNode(t, c.config("n1")), "000001.log", "at offset", "followed by a valid one", "move the directory "+dir)
 
-		status := func(of string) shardrpc.Status {
-			s, err := c.nodes[of].Local().Status(t.Context())
+		status := func(name string) shardrpc.Status {
+			s, err := c.nodes[name].Local().Status(t.Context())
 			must(t, err)
 			return s
 		}
 		if f := status("n2").Ended["n1"]; f == nil || f.Shard != nil || !f.Data || !strings.Contains(f.Reason, "000001.log") {
-			t.Errorf("while it is down another one tells %+v", f)
+			t.Errorf("n2 reports the fault %+v for n1, want corruption in 000001.log", f)
 		}
 
 		must(t, os.Rename(dir, dir+"-damaged"))
 		c.start("n1")
-		eventually(t, "nobody tells of what is mended", func() bool { return status("n1").Fault == nil && status("n2").Ended == nil })
+		eventually(t, "no node reports the repaired fault", func() bool { return status("n1").Fault == nil && status("n2").Ended == nil })
 		for shard := range allocator.ShardID(2) {
-			eventually(t, "it votes again", func() bool { return !c.nodes["n1"].wal.Log(int(shard)).Votes().Withheld() })
+			eventually(t, "the replica votes again", func() bool { return !c.nodes["n1"].wal.Log(int(shard)).Votes().Withheld() })
 		}
 		if !hasSKU(c.nodes["n1"], 1, skuAnchoredOn(1, 2, "4")) {
-			t.Error("it votes without what the others have")
+			t.Error("the rebuilt replica votes while it lacks a SKU, want it to catch up first")
 		}
 	})
 }
 
-// The state machine's fatal errors end the node.
+// TestFatalIsReportedOnce checks that a state machine error stops the node and is saved, and that later errors are
+// dropped.
 func TestFatalIsReportedOnce(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
@@ -282,21 +286,21 @@ func TestFatalIsReportedOnce(t *testing.T) {
 		leader.fatal(errors.New("and again"))
 		assertContains(t, (<-leader.Fatal()).Error(), "replicas differ")
 		if len(leader.Fatal()) != 0 {
-			t.Error("it was told twice")
+			t.Error("Fatal delivered a second error, want only the first")
 		}
 		if f := clusterconfig.Fault(c.config(string(leader.ID())).DataDir); f == nil || f.Shard == nil || f.Reason != "replicas differ" {
-			t.Errorf("the next start will know %+v", f)
+			t.Errorf("the saved fault is %+v, want the first error with its shard", f)
 		}
 		delete(c.nodes, string(leader.ID()))
 		defer leader.Close(context.Background())
 		if next := c.waitForLeader(0); next.ID() == leader.ID() {
-			t.Error("the node goes on")
+			t.Error("the failed node still leads, want another leader")
 		}
 	})
 }
 
-// A node whose log can't be written has nothing to hand over and nobody to wait
-// for: Raft's goroutine, which would give the leadership away, has ended.
+// TestFailedNodeClosesAtOnce checks that Close does not wait after a failed write. A leadership transfer would
+// never finish, because Raft's main goroutine has exited.
 func TestFailedNodeClosesAtOnce(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
@@ -308,12 +312,12 @@ func TestFailedNodeClosesAtOnce(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		if got := leader.Dispatcher().Do(ctx, 0, putSKU("a", 1).AppendTo(nil)); got.Outcome == shardrpc.Applied {
-			t.Fatal("it was applied without a disk")
+			t.Fatal("the command was applied with a full disk, want it to fail")
 		}
-		began := time.Now()
+		start := time.Now()
 		must(t, leader.Close(context.Background()))
-		if took := time.Since(began); took > 2*failedCloseTimeout {
-			t.Errorf("closing took %v", took)
+		if took := time.Since(start); took > 2*failedCloseTimeout {
+			t.Errorf("Close took %v, want at most %v", took, 2*failedCloseTimeout)
 		}
 	})
 }

@@ -106,14 +106,14 @@ func (w *peerMonitor) deletePeerMetrics(id shardrpc.NodeID) {
 }
 
 // logFullNodes logs which nodes have reached their memory limit, and returns their names. It logs nothing if the
-// names equal before, the result of the previous call.
-func (w *peerMonitor) logFullNodes(before string, fullNodes []string) string {
+// names equal lastLogged, the result of the previous call.
+func (w *peerMonitor) logFullNodes(lastLogged string, fullNodes []string) string {
 	if w.memory.localUsage() >= 1 {
 		fullNodes = append(fullNodes, string(w.peers.self))
 	}
 	names := strings.Join(fullNodes, " and ")
 	switch names {
-	case before:
+	case lastLogged:
 	case "":
 		w.log.Info("all nodes are below their memory limit; accepting new reservations again")
 	default:
@@ -123,8 +123,8 @@ func (w *peerMonitor) logFullNodes(before string, fullNodes []string) string {
 }
 
 // logUnreachableNodes logs which nodes cannot be reached, and returns their names. It logs nothing if the names
-// equal before, the result of the previous call.
-func (w *peerMonitor) logUnreachableNodes(before string) string {
+// equal lastLogged, the result of the previous call.
+func (w *peerMonitor) logUnreachableNodes(lastLogged string) string {
 	var ids, addrs []string
 	var disconnected []string // The nodes without a connection in either direction.
 	var since time.Time       // When the last of the nodes became unreachable.
@@ -145,7 +145,7 @@ func (w *peerMonitor) logUnreachableNodes(before string) string {
 		}
 	}
 	names := strings.Join(ids, " and ")
-	if names == before {
+	if names == lastLogged {
 		return names
 	}
 	if names == "" {

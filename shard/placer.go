@@ -141,7 +141,8 @@ func (p *placer) maybeTransferLeadership(ctx context.Context, to string) {
 	if p.transferWantedSince.IsZero() {
 		p.transferWantedSince = time.Now()
 	}
-	if time.Since(p.transferWantedSince) < leaderTransferDelay<<min(p.failedTransfers[to], maxTransferDelayDoublings) || !p.isReadyToVote(ctx, to) {
+	delay := leaderTransferDelay << min(p.failedTransfers[to], maxTransferDelayDoublings)
+	if time.Since(p.transferWantedSince) < delay || !p.isReadyToVote(ctx, to) {
 		return
 	}
 	p.transferWantedSince = time.Now()

@@ -22,17 +22,16 @@ import (
 	"stockade/internal/atomicfile"
 	"stockade/internal/testutil/crashdisk"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/testseed"
 	"stockade/shard/shardrpc"
 )
 
 const (
-	stormSeedEnv = "STOCKADE_TEST_SEED" // repeats the draws of a run
-
-	// powerLossDirEnv is set in the process that is recorded: where its nodes are.
+	// powerLossDirEnv is set in the recorded child process, to the directory for its nodes.
 	powerLossDirEnv = "POWERLOSS_DIR"
-	// powerLossMomentsEnv is how many moments are looked at.
+	// powerLossMomentsEnv sets the number of crash points to test.
 	powerLossMomentsEnv = "POWERLOSS_MOMENTS"
-	// powerLossReplayEnv is a directory that a failure was kept in, to be looked at again.
+	// powerLossReplayEnv names the saved crash image of a failed run, to test it again.
 	powerLossReplayEnv = "POWERLOSS_LEFT"
 
 	powerLossShards    = 2
@@ -41,11 +40,10 @@ const (
 	defaultCrashPoints = 60
 )
 
-// TestPowerLoss takes the power from a whole cluster at random moments of its life,
-// between any two system calls: while it forms, elects, writes, takes and sends snapshots,
-// cuts its logs and starts again. From what the disks have then, it must go on, with all
-// that was answered before. Every file counts here: logs, their lists, votes, snapshots,
-// who the node is.
+// TestPowerLoss simulates a power failure of the whole cluster between any two system calls. The workload forms the
+// cluster, elects leaders, writes, takes and sends snapshots, truncates logs and restarts nodes. The cluster must
+// recover from each crash image with all acknowledged writes. The test covers every file, including logs, votes,
+// snapshots and the node's identity.
 func TestPowerLoss(t *testing.T) {
 	if dir := os.Getenv(powerLossDirEnv); dir != "" {
 		simtime.Test(t, func(t *testing.T) { newPowerLossCluster(t, dir).runWorkload() })
@@ -62,27 +60,33 @@ func TestPowerLoss(t *testing.T) {
 	runPowerLossTest(t)
 }
 
-// runPowerLossTest records a cluster's life and starts it again from what is left of moments of
-// it. Some of these lives are recorded as well, and end as suddenly.
+// runPowerLossTest records a workload, and restarts the cluster from crash images at random points of it. It also
+// records some recoveries and crashes those.
 func runPowerLossTest(t *testing.T) {
 	p := powerLoss{t: t, crashPoints: defaultCrashPoints}
-	seed := rand.Uint64()
-	var err error
-	if fixed := os.Getenv(stormSeedEnv); fixed != "" {
-		seed, err = strconv.ParseUint(fixed, 10, 64)
+	seed, fixed := testseed.FromEnv(t)
+	if !fixed {
+		seed = rand.Uint64()
+	}
+	if count := os.Getenv(powerLossMomentsEnv); count != "" {
+		var err error
+		p.crashPoints, err = strconv.Atoi(count)
 		must(t, err)
 	}
-	if asked := os.Getenv(powerLossMomentsEnv); asked != "" {
-		p.crashPoints, err = strconv.Atoi(asked)
-		must(t, err)
-	}
-	t.Logf("%s=%d draws the same, of another recording", stormSeedEnv, seed)
+	t.Logf("%s=%d repeats the random choices, but not the recording", testseed.Env, seed)
 	p.random = rand.New(rand.NewPCG(seed, 0))
 	recording := p.record(t.TempDir())
 	for i := range 3 {
-		for _, pattern := range []string{`rename .*/n%d/.*/snapshots/.*\.tmp to `, `remove .*/n%d/.*/snapshots/`, `rename .*/n%d/cluster\.json`, `begin sync .*/n%d/journal/.*\.log`, `begin sync .*/n%d/journal/votes\.db`} {
-			if pattern = fmt.Sprintf(pattern, i+1); !recording.Find(regexp.MustCompile(pattern)) {
-				t.Errorf("the recording has nothing like %q", pattern)
+		for _, pattern := range []string{
+			`rename .*/n%d/.*/snapshots/.*\.tmp to `,
+			`remove .*/n%d/.*/snapshots/`,
+			`rename .*/n%d/cluster\.json`,
+			`begin sync .*/n%d/journal/.*\.log`,
+			`begin sync .*/n%d/journal/votes\.db`,
+		} {
+			pattern = fmt.Sprintf(pattern, i+1)
+			if !recording.Find(regexp.MustCompile(pattern)) {
+				t.Errorf("no step of the recording matches %q, want the workload to cover it", pattern)
 			}
 		}
 	}
@@ -92,14 +96,15 @@ func runPowerLossTest(t *testing.T) {
 	}
 }
 
-// powerLoss takes the power at moments of recorded lives.
+// powerLoss tests recovery from crashes at random points of a recording.
 type powerLoss struct {
 	t           *testing.T
 	crashPoints int
 	random      *rand.Rand
 }
 
-// crashDuringRecovery records what a cluster does that was killed, or lost its power, at some moment.
+// crashDuringRecovery crashes the first recording at a random point, records the recovery, and tests crashes in
+// that second recording.
 func (p *powerLoss) crashDuringRecovery(first *crashdisk.Recording) {
 	if p.t.Failed() {
 		return
@@ -109,13 +114,13 @@ func (p *powerLoss) crashDuringRecovery(first *crashdisk.Recording) {
 	must(p.t, before.Go(at))
 	l, root := crashdisk.Draw(p.random), p.t.TempDir()
 	must(p.t, before.Leave(root, l, p.random))
-	marks := filepath.Join(root, clientLogFile)
-	must(p.t, os.WriteFile(marks, before.Content(clientLogFile), atomicfile.FileMode)) // clients have no power failure
+	clientLog := filepath.Join(root, clientLogFile)
+	must(p.t, os.WriteFile(clientLog, before.Content(clientLogFile), atomicfile.FileMode)) // The clients do not lose power.
 	found := p.t.TempDir()
 	copyDir(p.t, root, found)
 	second := p.record(root)
-	p.t.Logf("at %d left is %s", at, l)
-	if l == crashdisk.Everything { // it was killed: the disk does not have it all
+	p.t.Logf("crashed at step %d in mode %s", at, l)
+	if l == crashdisk.Everything { // After a process kill, some data is still not on disk.
 		before.Continue(second)
 		p.crashAtRandomPoints(before, second, 30)
 		return
@@ -125,14 +130,14 @@ func (p *powerLoss) crashDuringRecovery(first *crashdisk.Recording) {
 	p.crashAtRandomPoints(disk, second, 30)
 }
 
-// crashAtRandomPoints ends a recorded life at random moments, and has clusters go on from there.
+// crashAtRandomPoints checks recovery from count random crash points of a recording. It stops at the first failure.
 func (p *powerLoss) crashAtRandomPoints(disk *crashdisk.Disk, recording *crashdisk.Recording, count int) {
 	moments := make([]int, count)
 	for i := range moments {
 		moments[i] = recording.Moment(p.random)
 	}
 	slices.Sort(moments)
-	p.t.Logf("%d of %d moments", count, recording.Len())
+	p.t.Logf("testing %d of %d crash points", count, recording.Len())
 	for _, at := range moments {
 		must(p.t, disk.Go(at))
 		if !p.checkRecovery(disk, at) {
@@ -144,17 +149,19 @@ func (p *powerLoss) crashAtRandomPoints(disk *crashdisk.Disk, recording *crashdi
 	}
 }
 
-// checkRecovery has a cluster go on from what is left, which is kept if it does not.
+// checkRecovery restarts a cluster from a crash image of disk, and reports whether it recovered. It keeps the image
+// of a failure.
 func (p *powerLoss) checkRecovery(disk *crashdisk.Disk, at int) bool {
 	dir, err := os.MkdirTemp("", "powerloss-*")
 	must(p.t, err)
-	left, marks := p.t.TempDir(), disk.Content(clientLogFile)
+	left, clientLog := p.t.TempDir(), disk.Content(clientLogFile)
 	what, err := p.writeCrashImage(disk, dir)
 	must(p.t, err)
-	must(p.t, os.WriteFile(filepath.Join(dir, clientLogFile), marks, atomicfile.FileMode)) // clients have no power failure
+	// The clients do not lose power.
+	must(p.t, os.WriteFile(filepath.Join(dir, clientLogFile), clientLog, atomicfile.FileMode))
 	copyDir(p.t, dir, left)
-	ok := p.t.Run(fmt.Sprintf("%d, left is %s", at, what), func(t *testing.T) {
-		simtime.Test(t, func(t *testing.T) { newPowerLossCluster(t, left).restartAndVerify(marks) })
+	ok := p.t.Run(fmt.Sprintf("step %d, mode %s", at, what), func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) { newPowerLossCluster(t, left).restartAndVerify(clientLog) })
 	})
 	if !ok {
 		p.t.Logf("again: %s=%s go test -count=1 -run '^TestPowerLoss$' ./shard", powerLossReplayEnv, dir)
@@ -164,7 +171,8 @@ func (p *powerLoss) checkRecovery(disk *crashdisk.Disk, at int) bool {
 	return true
 }
 
-// writeCrashImage draws what is left, of all hosts alike or of each for itself.
+// writeCrashImage writes a crash image to dir, with one random crash mode for all nodes or one for each. It returns
+// a description of the modes.
 func (p *powerLoss) writeCrashImage(disk *crashdisk.Disk, dir string) (what string, err error) {
 	if p.random.IntN(3) == 0 {
 		return disk.LeaveEach(dir, p.random)
@@ -173,7 +181,7 @@ func (p *powerLoss) writeCrashImage(disk *crashdisk.Disk, dir string) (what stri
 	return l.String(), disk.Leave(dir, l, p.random)
 }
 
-// record has this test run in a process of its own that is recorded.
+// record runs this test's workload in a child process, and returns a recording of its system calls.
 func (p *powerLoss) record(root string) *crashdisk.Recording {
 	if testing.Short() {
 		p.t.Skip("records processes: make check")
@@ -188,7 +196,7 @@ func (p *powerLoss) record(root string) *crashdisk.Recording {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), powerLossDirEnv+"="+root)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		p.t.Fatalf("record: %v\n%s", err, out)
+		p.t.Fatalf("the recorded workload failed with %v, want it to pass:\n%s", err, out)
 	}
 	file, err := os.Open(trace)
 	must(p.t, err)
@@ -198,7 +206,7 @@ func (p *powerLoss) record(root string) *crashdisk.Recording {
 	return recording
 }
 
-// powerLossCluster is a cluster whose power will fail.
+// powerLossCluster runs the workload of TestPowerLoss, and verifies the cluster after a crash.
 type powerLossCluster struct {
 	t            *testing.T
 	c            *testCluster
@@ -215,42 +223,42 @@ func newPowerLossCluster(t *testing.T, dir string) *powerLossCluster {
 		cfg.Storage.SnapshotAfter = 24
 		cfg.Storage.Trailing = 8
 	})
-	l.c.dir, l.c.disks = dir, nil // what is recorded is on a real one
+	l.c.dir, l.c.disks = dir, nil // Only real files can be recorded.
 	for i := range l.sku {
 		l.sku[i] = skuAnchoredOn(allocator.ShardID(i), powerLossShards, "hot")
 	}
 	return l
 }
 
-// logClientEvent notes what was asked or answered, in a file that is recorded with the others.
+// logClientEvent appends a request or response to the client log, which is recorded together with the nodes' files.
 func (l *powerLossCluster) logClientEvent(format string, args ...any) {
 	_, err := fmt.Fprintf(l.clientLog, format+"\n", args...)
 	must(l.t, err)
 }
 
-// runWorkload is the life that is recorded: the first one, or one after a failure.
+// runWorkload runs the recorded workload, either on a new cluster or on a crash image.
 func (l *powerLossCluster) runWorkload() {
-	marks := filepath.Join(l.c.dir, clientLogFile)
-	before, err := os.ReadFile(marks)
+	clientLog := filepath.Join(l.c.dir, clientLogFile)
+	before, err := os.ReadFile(clientLog)
 	if !errors.Is(err, fs.ErrNotExist) {
 		must(l.t, err)
 	}
 	l.requestCount = uint32(bytes.Count(before, []byte("asked")))
-	l.clientLog, err = os.OpenFile(marks, os.O_CREATE|os.O_APPEND|os.O_WRONLY, atomicfile.FileMode)
+	l.clientLog, err = os.OpenFile(clientLog, os.O_CREATE|os.O_APPEND|os.O_WRONLY, atomicfile.FileMode)
 	must(l.t, err)
 	defer l.clientLog.Close()
 	l.c.startAll()
 	defer l.c.stopAll()
 	for shard := range allocator.ShardID(powerLossShards) {
 		l.c.waitForLeader(shard)
-		put := putSKU(l.sku[shard], powerLossStock) // again, if it was there
+		put := putSKU(l.sku[shard], powerLossStock) // After a crash, this is a retry.
 		put.Policy = allocator.Policy{DefaultTTL: 3_600_000, MaxTTL: 3_600_000}
 		l.c.apply(l.c.nodes["n1"], shard, put.AppendTo(nil))
 		l.logClientEvent("created %d", shard)
 	}
 	l.sell(40)
 	if l.requestCount > 40 {
-		return // it is how it starts that counts
+		return // After a crash, only the recovery is of interest.
 	}
 	name := func() string { return fmt.Sprintf("n%d", 1+rand.IntN(3)) }
 	events := []func(){
@@ -262,7 +270,10 @@ func (l *powerLossCluster) runWorkload() {
 			l.sell(20)
 			l.c.start(stopped)
 		},
-		func() { l.c.stopAll(); l.c.startAll() },
+		func() {
+			l.c.stopAll()
+			l.c.startAll()
+		},
 	}
 	for _, i := range rand.Perm(len(events)) {
 		events[i]()
@@ -270,7 +281,7 @@ func (l *powerLossCluster) runWorkload() {
 	}
 }
 
-// sell sells some units, and confirms and cancels some.
+// sell reserves units one at a time, and confirms or cancels some of the reservations.
 func (l *powerLossCluster) sell(units int) {
 	for i := range units {
 		shard := allocator.ShardID(l.requestCount % powerLossShards)
@@ -283,7 +294,7 @@ func (l *powerLossCluster) sell(units int) {
 		case 0:
 			l.c.apply(l.c.waitForLeader(shard), shard, (&allocator.Confirm{ID: id}).AppendTo(nil))
 			l.logClientEvent("confirmed %d %d %d", l.requestCount, id.Shard, id.Seq)
-		case 2, 3: // so that logs have segments
+		case 2, 3: // Large entries fill several WAL segments.
 			l.c.createLargeSKU(l.c.waitForLeader(shard), shard, fmt.Sprintf("large-%d", l.requestCount))
 		case 1:
 			l.logClientEvent("cancels %d", shard)
@@ -293,7 +304,7 @@ func (l *powerLossCluster) sell(units int) {
 	}
 }
 
-// reserve asks for a unit with a key made of a number.
+// reserve returns a command for one unit, with an idempotency key that is derived from no.
 func (l *powerLossCluster) reserve(no uint32) *allocator.Reserve {
 	sku := l.sku[(no-1)%powerLossShards]
 	cmd := &allocator.Reserve{Body: 1, Lines: []allocator.Line{{SKU: allocator.SKU(sku), Quantity: 1}}}
@@ -302,21 +313,23 @@ func (l *powerLossCluster) reserve(no uint32) *allocator.Reserve {
 	return cmd
 }
 
-// sellWithoutNode sells without a node until the others have cut their logs: it needs a snapshot.
+// sellWithoutNode isolates a node until the other nodes have compacted their logs, so that it needs a snapshot to
+// catch up.
 func (l *powerLossCluster) sellWithoutNode(name string) {
 	lost := l.c.nodes[name]
 	l.c.net.Isolate(name, true)
 	delete(l.c.nodes, name)
 	for range 3 {
 		l.sell(30)
-		<-time.After(3 * time.Second) // of virtual time: snapshots are taken
+		<-time.After(3 * time.Second) // Snapshots are taken meanwhile.
 	}
 	l.c.net.Isolate(name, false)
 	l.c.nodes[name] = lost
 	l.waitForConvergence()
 }
 
-// forceLogTruncation cuts off a leader whose log gets an entry that nobody else has, and is cut.
+// forceLogTruncation isolates a leader and gives it an entry that cannot commit, so that its log is truncated when
+// it reconnects.
 func (l *powerLossCluster) forceLogTruncation(shard allocator.ShardID) {
 	leader := l.c.waitForLeader(shard)
 	name := string(leader.ID())
@@ -334,7 +347,8 @@ func (l *powerLossCluster) forceLogTruncation(shard allocator.ShardID) {
 	l.waitForConvergence()
 }
 
-// waitForConvergence waits until all nodes have applied the same.
+// waitForConvergence waits until all replicas have applied the same commands, and checks that their state hashes
+// match.
 func (l *powerLossCluster) waitForConvergence() {
 	l.t.Helper()
 	for shard := range allocator.ShardID(powerLossShards) {
@@ -345,7 +359,8 @@ func (l *powerLossCluster) waitForConvergence() {
 			}
 			for _, b := range all {
 				if b.Applied == all[0].Applied && b.Hash != all[0].Hash {
-					l.t.Fatalf("shard %d: replicas differ after command %d", shard, b.Applied)
+					l.t.Fatalf("the replicas of shard %d have different state hashes after command %d, want the same",
+						shard, b.Applied)
 				}
 			}
 			return !slices.ContainsFunc(all, func(b allocator.BucketReport) bool { return b.Applied != all[0].Applied })
@@ -353,21 +368,21 @@ func (l *powerLossCluster) waitForConvergence() {
 	}
 }
 
-// clientKnowledge is what clients knew when the power failed.
+// clientKnowledge is what the clients had requested and received when the power failed.
 type clientKnowledge struct {
 	created   [powerLossShards]bool
-	requested [powerLossShards]int // how many reservations
-	cancels   [powerLossShards]int // how many of them were to be canceled
+	requested [powerLossShards]int // The number of reserve requests.
+	cancels   [powerLossShards]int // The number of cancel requests.
 	status    map[allocator.ReservationID]allocator.Status
 	key       map[allocator.ReservationID]uint32
 }
 
-func parseClientLog(t *testing.T, marks []byte) clientKnowledge {
+func parseClientLog(t *testing.T, clientLog []byte) clientKnowledge {
 	k := clientKnowledge{status: map[allocator.ReservationID]allocator.Status{}, key: map[allocator.ReservationID]uint32{}}
 	statuses := map[string]allocator.Status{
 		"reserved": allocator.StatusReserved, "confirmed": allocator.StatusConfirmed, "canceled": allocator.StatusCanceled,
 	}
-	for line := range bytes.Lines(marks) {
+	for line := range bytes.Lines(clientLog) {
 		var what string
 		var no uint32
 		var id allocator.ReservationID
@@ -382,38 +397,39 @@ func parseClientLog(t *testing.T, marks []byte) clientKnowledge {
 		case n == 4:
 			k.status[id], k.key[id] = statuses[what], no
 		default:
-			t.Fatalf("a mark: %q", line)
+			t.Fatalf("the client log has the line %q, want a known event", line)
 		}
 	}
 	return k
 }
 
-// restartAndVerify starts the cluster from what is left, and looks for what clients were told.
-func (l *powerLossCluster) restartAndVerify(marks []byte) {
-	k := parseClientLog(l.t, marks)
+// restartAndVerify starts the cluster from a crash image, and checks its state against the client log.
+func (l *powerLossCluster) restartAndVerify(clientLog []byte) {
+	k := parseClientLog(l.t, clientLog)
 	l.c.startAll()
 	defer l.c.stopAll()
 	for shard := range allocator.ShardID(powerLossShards) {
 		l.c.waitForLeader(shard)
 		if res := l.c.createSKU(l.c.nodes["n1"], shard, skuAnchoredOn(shard, powerLossShards, "after")); !res.Created {
-			l.t.Errorf("shard %d: %v", shard, res.Code)
+			l.t.Errorf("PutSKU on shard %d returned %v after the crash, want Created", shard, res.Code)
 		}
 	}
 	l.waitForConvergence()
 	for id, want := range k.status {
 		for name, n := range l.c.nodes {
 			n.replica(id.Shard).fsm.Read(func(s *ledger.State) {
-				// What was to end it may have been under way.
+				// A confirm or cancel may have been in flight.
 				got, found := s.Reservation(id)
 				if !found || got.Status != want && want != allocator.StatusReserved {
-					l.t.Errorf("%s: reservation %v of key %d is %v (found: %v), its client was told %v", name, id, k.key[id], got.Status, found, want)
+					l.t.Errorf("%s: reservation %v of key %d is %v (found: %v), want the acknowledged status %v",
+						name, id, k.key[id], got.Status, found, want)
 				}
 			})
 		}
 	}
 	for id, no := range k.key {
 		if res := l.c.apply(l.c.nodes["n2"], id.Shard, l.reserve(no).AppendTo(nil)); res.Reservation.ID != id {
-			l.t.Errorf("key %d has reservation %v, its client was told %v", no, res.Reservation.ID, id)
+			l.t.Errorf("a retry of key %d returned reservation %v, want the acknowledged %v", no, res.Reservation.ID, id)
 		}
 	}
 	for shard, created := range k.created {
@@ -423,13 +439,13 @@ func (l *powerLossCluster) restartAndVerify(marks []byte) {
 	}
 }
 
-// checkBalance compares the units of a SKU with what clients asked for and were told.
+// checkBalance checks that a SKU's stock is balanced and agrees with the client log.
 func (l *powerLossCluster) checkBalance(shard int, k clientKnowledge) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	all := l.c.nodes["n1"].Dispatcher().Buckets(ctx, allocator.SKU(l.sku[shard]), true)
 	if b := all.Cut.Balance(); len(all.Missing) > 0 || !b.Balanced || b.OnHand != powerLossStock {
-		l.t.Errorf("shards %v miss; %+v", all.Missing, b)
+		l.t.Errorf("the balance is %+v with missing shards %v, want %d balanced units", b, all.Missing, powerLossStock)
 	}
 	var taken, reserved, canceled int
 	for i := range all.Cut {
@@ -444,7 +460,7 @@ func (l *powerLossCluster) checkBalance(shard int, k clientKnowledge) {
 			canceled++
 		}
 	}
-	if least, most := reserved-k.cancels[shard], k.requested[shard]-canceled; taken < least || taken > most {
-		l.t.Errorf("shard %d: %d units are taken; by what clients were told they are %d to %d", shard, taken, least, most)
+	if minTaken, maxTaken := reserved-k.cancels[shard], k.requested[shard]-canceled; taken < minTaken || taken > maxTaken {
+		l.t.Errorf("shard %d has %d reserved or committed units, want %d to %d", shard, taken, minTaken, maxTaken)
 	}
 }

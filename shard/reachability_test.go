@@ -8,7 +8,8 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// TestFullyConnectedNodeLeadsDuringPartialPartition has the node lead that reaches both ends of a link that is cut, until it works again.
+// TestFullyConnectedNodeLeadsDuringPartialPartition cuts the link between n1 and n2. Node n3, which reaches both,
+// must lead all shards until the link works again.
 func TestFullyConnectedNodeLeadsDuringPartialPartition(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 3, nil)

@@ -10,8 +10,8 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// moveReplicaAway takes the directory of a stopped node's replica of shard 0 away, as
-// the messages about damage advise.
+// moveReplicaAway moves a stopped node's replica of shard 0 out of its data directory, as the error for corruption
+// advises.
 func (c *testCluster) moveReplicaAway(name string) {
 	c.t.Helper()
 	dir := filepath.Join(c.config(name).DataDir, clusterconfig.ShardsDir, "0000")
@@ -24,8 +24,8 @@ func (c *testCluster) isRebuilding(name string) bool {
 	return c.nodes[name].wal.Log(0).Votes().Withheld()
 }
 
-// A replica whose directory was moved away is filled from the others, and then
-// votes again.
+// TestReplicaIsRebuilt checks that a replica whose directory was moved away receives all data again, and then
+// votes.
 func TestReplicaIsRebuilt(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
@@ -36,13 +36,13 @@ func TestReplicaIsRebuilt(t *testing.T) {
 		c.moveReplicaAway("n2")
 		c.start("n2")
 		if !c.isRebuilding("n2") {
-			t.Error("an empty replica is not marked")
+			t.Error("the empty replica votes, want it to withhold its votes")
 		}
 		c.createSKU(c.waitForLeader(0), 0, "b")
 		eventually(t, "n2 has everything", func() bool { return hasSKU(c.nodes["n2"], 0, "a") && hasSKU(c.nodes["n2"], 0, "b") })
 		eventually(t, "n2 votes again", func() bool { return !c.isRebuilding("n2") })
 
-		// Now it counts: with another node gone it is needed for a majority.
+		// With another node down, the quorum needs the rebuilt replica.
 		other := "n1"
 		if c.waitForLeader(0).ID() == "n1" {
 			other = "n3"
@@ -52,8 +52,8 @@ func TestReplicaIsRebuilt(t *testing.T) {
 	})
 }
 
-// A replica that is filled by a snapshot of all there is votes again, also when nothing is
-// written any more.
+// TestReplicaIsRebuiltOnAnIdleShard checks that a replica that was rebuilt from a snapshot votes again, even if no
+// entry follows the snapshot.
 func TestReplicaIsRebuiltOnAnIdleShard(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) {
@@ -75,9 +75,9 @@ func TestReplicaIsRebuiltOnAnIdleShard(t *testing.T) {
 	})
 }
 
-// An empty replica must not elect a leader that lacks what it once acknowledged:
-// n1 and n2 have "b", n2 loses its disk, n1 is down, n3 never heard of "b".
-// Without votes being withheld n2 and n3 would elect n3, and "b" would be gone.
+// TestEmptyReplicaDoesNotVote checks that an empty replica cannot elect a leader that lacks an acknowledged write.
+// Only n1 and n2 have "b". Then n1 goes down and n2 loses its replica. If n2 voted, n3 would be elected and "b"
+// would be lost.
 func TestEmptyReplicaDoesNotVote(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
@@ -99,20 +99,20 @@ func TestEmptyReplicaDoesNotVote(t *testing.T) {
 		for time.Now().Before(never) {
 			for name, n := range c.nodes {
 				if n.replica(0).group.Leading() {
-					t.Fatalf("%s leads, and an acknowledged write is gone", name)
+					t.Fatalf("%s leads without an acknowledged write, want no leader", name)
 				}
 			}
 			<-tick.C
 		}
-		// A restart must not make it forget that it is empty.
+		// The votes must stay withheld across a restart.
 		c.stop("n2")
 		c.start("n2")
 		if !c.isRebuilding("n2") {
-			t.Error("the mark is gone")
+			t.Error("the empty replica votes after a restart, want it to withhold its votes")
 		}
 		c.start("n1")
 		if leader := c.waitForLeader(0); !hasSKU(leader, 0, "b") {
-			t.Errorf("%s leads without b", leader.ID())
+			t.Errorf("%s leads without b, want the write to survive", leader.ID())
 		}
 		eventually(t, "n2 votes again", func() bool { return !c.isRebuilding("n2") })
 	})

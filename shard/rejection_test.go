@@ -16,7 +16,7 @@ import (
 	"stockade/shard/storage/simdisk"
 )
 
-// reserve makes a command for one line with a key of its own.
+// reserve returns a command for one line, with an idempotency key that is derived from n.
 func reserve(n int, sku allocator.SKU, q allocator.Quantity) *allocator.Reserve {
 	r := &allocator.Reserve{Body: 1, Lines: []allocator.Line{{SKU: sku, Quantity: q}}}
 	r.Key[0] = 1
@@ -24,13 +24,13 @@ func reserve(n int, sku allocator.SKU, q allocator.Quantity) *allocator.Reserve 
 	return r
 }
 
-// TestRetryIsNotRejectedWhileOriginalIsInLog repeats a request whose time was over while its command was
-// in the log, behind a cancellation. What is applied then has nothing left, and a
-// refusal of the repetition would be followed by a reservation that nobody knows of.
+// TestRetryIsNotRejectedWhileOriginalIsInLog retries a request that timed out while its command was in the log,
+// after a cancellation. The applied state has no available units at that time. If the retry were rejected, the
+// original command would still create a reservation that the client does not know about.
 func TestRetryIsNotRejectedWhileOriginalIsInLog(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		// The followers' disks are slow, the leader's is not: its Raft is never away
-		// writing, so that an entry is applied as soon as it is committed.
+		// Only the followers' disks are slow. The leader is never blocked in a write, so it applies each entry as
+		// soon as the entry is committed.
 		slow, leader := time.Duration(0), shardrpc.NodeID("")
 		var mu sync.Mutex
 		c := newTestCluster(t, 3, 1, nil)
@@ -62,50 +62,52 @@ func TestRetryIsNotRejectedWhileOriginalIsInLog(t *testing.T) {
 		}
 		c.apply(n, 0, putSKU("hot", 2).AppendTo(nil))
 		held, back := ask(1), ask(2)
-		if r := ask(3); r.Code != allocator.CodeInsufficientStock { // from now on repetitions are looked at before the log
-			t.Fatalf("of two units three are sold: %v", r.Code)
+		// From now on, the leader checks stock before it proposes.
+		if r := ask(3); r.Code != allocator.CodeInsufficientStock {
+			t.Fatalf("the third Reserve of two units returned %v, want CodeInsufficientStock", r.Code)
 		}
 		c.apply(n, 0, (&allocator.Cancel{ID: back.Reservation.ID}).AppendTo(nil))
 
-		synctest.Wait() // both followers have it
+		synctest.Wait() // Both followers have the cancellation.
 		mu.Lock()
 		slow, leader = 300*time.Millisecond, n.ID()
 		mu.Unlock()
 		other := propose(reserve(4, "hot", 1), time.Minute)
-		<-time.After(10 * time.Millisecond) // it is in an entry of its own
+		<-time.After(10 * time.Millisecond) // That command gets its own log entry.
 		propose(&allocator.Cancel{ID: held.Reservation.ID}, time.Minute)
 		first := propose(reserve(5, "hot", 1), 400*time.Millisecond)
 		early := propose(reserve(5, "hot", 1), time.Minute)
 		if r := resultOf(t, <-other); r.Code != allocator.CodeOK {
-			t.Fatalf("the unit that came back: %v", r.Code)
+			t.Fatalf("Reserve of the canceled unit returned %v, want CodeOK", r.Code)
 		}
 		if r := <-first; r.Outcome != shardrpc.Unknown {
-			t.Fatalf("answered %v while its command is in the log", r.Outcome)
+			t.Fatalf("the request that timed out has outcome %v, want Unknown", r.Outcome)
 		}
 		again := propose(reserve(5, "hot", 1), time.Minute)
 		foreign := reserve(5, "hot", 2)
 		foreign.Body++
 		if r := resultOf(t, <-propose(foreign, time.Minute)); r.Code != allocator.CodeKeyReused {
-			t.Errorf("another request with its key: %v", r.Code)
+			t.Errorf("a different request with the same key returned %v, want CodeKeyReused", r.Code)
 		}
-		for name, answer := range map[string]<-chan shardrpc.Response{"before the first is answered": early, "after that": again} {
+		retries := map[string]<-chan shardrpc.Response{"before the timeout": early, "after the timeout": again}
+		for name, answer := range retries {
 			if r := resultOf(t, <-answer); r.Code != allocator.CodeOK || !r.Replayed {
-				t.Errorf("the repetition %s: %v, replayed: %v", name, r.Code, r.Replayed)
+				t.Errorf("the retry %s returned %v (replayed: %v), want a replayed CodeOK", name, r.Code, r.Replayed)
 			}
 		}
 		var left allocator.BucketReport
 		n.replica(0).fsm.Read(func(s *ledger.State) { left = s.Bucket("hot") })
 		if left.Available != 0 || left.Reserved != 2 {
-			t.Errorf("%d left, %d reserved", left.Available, left.Reserved)
+			t.Errorf("got %d available and %d reserved units, want 0 and 2", left.Available, left.Reserved)
 		}
 	})
 }
 
-// resultOf reads the result of what was applied.
+// resultOf decodes the result in a response. It fails the test if the command was not applied.
 func resultOf(t *testing.T, r shardrpc.Response) (res allocator.Result) {
 	t.Helper()
 	if r.Outcome != shardrpc.Applied {
-		t.Fatalf("outcome %v, reason %v", r.Outcome, r.Reason)
+		t.Fatalf("the proposal has outcome %v with reason %v, want Applied", r.Outcome, r.Reason)
 	}
 	if err := allocator.DecodeResult(r.Result, &res); err != nil {
 		t.Fatal(err)
@@ -113,7 +115,8 @@ func resultOf(t *testing.T, r shardrpc.Response) (res allocator.Result) {
 	return res
 }
 
-// newLocalProposer makes attempts of requests at a shard's leader.
+// newLocalProposer returns a function that proposes a command directly to the node n, without retries, and returns
+// the result.
 func newLocalProposer(t *testing.T, n *Node) func(cmd allocator.Command) allocator.Result {
 	return func(cmd allocator.Command) allocator.Result {
 		t.Helper()
@@ -125,9 +128,9 @@ func newLocalProposer(t *testing.T, n *Node) func(cmd allocator.Command) allocat
 	}
 }
 
-// TestRejectedConfirmStaysRejected refuses a late confirmation and a correction for which no shard has the unit. When it is back, a
-// delayed duplicate comes to the next leader: the confirmation must not do what its client believes to be refused, and
-// the correction tells what is so, and is told again until it is taken.
+// TestRejectedConfirmStaysRejected has a late confirmation and an adjustment rejected because no unit is available.
+// After the unit becomes available, both are sent again to the next leader. The confirmation must stay rejected,
+// because its client has seen the rejection. The adjustment reports a physical fact, so its retry must succeed.
 func TestRejectedConfirmStaysRejected(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
@@ -143,36 +146,36 @@ func TestRejectedConfirmStaysRejected(t *testing.T) {
 		ask(putSKU("hot", 1))
 		confirm := &allocator.Confirm{ID: ask(reserve(1, sku, 1)).Reservation.ID}
 		adjust := &allocator.Adjust{Key: allocator.Key{9}, SKU: sku, Delta: -1, Reason: "broken"}
-		<-time.After(2 * time.Second) // it has expired
+		<-time.After(2 * time.Second) // The reservation expires.
 		other := ask(reserve(2, sku, 1))
 		if r := ask(adjust); r.Code != allocator.CodeBelowReserved || r.Requested != 1 || r.Available != 0 {
-			t.Errorf("the correction: %+v", r)
+			t.Errorf("Adjust returned %+v, want CodeBelowReserved with 1 requested and 0 available", r)
 		}
 		confirmed := func(when string) {
 			t.Helper()
 			if r := ask(confirm); r.Code != allocator.CodeReservationExpired {
-				t.Errorf("%s: the confirmation: %v", when, r.Code)
+				t.Errorf("%s: Confirm returned %v, want CodeReservationExpired", when, r.Code)
 			}
 		}
-		confirmed("the unit is somebody else's")
+		confirmed("another buyer has the unit")
 		ask(&allocator.Cancel{ID: other.Reservation.ID})
 		c.stop(string(n.ID()))
 		n = c.waitForLeader(shard)
-		confirmed("the unit is back")
+		confirmed("the unit is available again")
 		if r := ask(adjust); r.Code != allocator.CodeOK || r.Replayed {
-			t.Errorf("the unit is back: the correction: %+v", r)
+			t.Errorf("the retry of Adjust returned %+v, want CodeOK without a replay", r)
 		}
 		if r := ask(reserve(3, sku, 1)); r.Code != allocator.CodeInsufficientStock {
-			t.Errorf("the broken unit can be had: %v", r.Code)
+			t.Errorf("Reserve after the adjustment returned %v, want CodeInsufficientStock", r.Code)
 		}
 	})
 }
 
-// TestConcurrentConfirmsGetSameResult sends a late confirmation again while its refusal is on its way
-// through the log, and gives the unit back in between: both get the same answer.
+// TestConcurrentConfirmsGetSameResult retries a late confirmation while its rejection is still being committed, and
+// makes the unit available in between. Both attempts must get the same result.
 func TestConcurrentConfirmsGetSameResult(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		const commit = 10 * time.Millisecond // of a disk
+		const commit = 10 * time.Millisecond // The duration of an fsync.
 		c := newTestCluster(t, 3, 1, nil)
 		c.configureNode = func(cfg *Config) { cfg.Files = simdisk.New(1, func() time.Duration { return commit }) }
 		c.startAll()
@@ -185,7 +188,7 @@ func TestConcurrentConfirmsGetSameResult(t *testing.T) {
 			sku := fmt.Sprintf("hot-%d", i)
 			c.apply(n, 0, putSKU(sku, 1).AppendTo(nil))
 			confirm := &allocator.Confirm{ID: attempt(reserve(1000+i, allocator.SKU(sku), 1)).Reservation.ID}
-			<-time.After(2 * time.Second) // it has expired
+			<-time.After(2 * time.Second) // The reservation expires.
 			other := attempt(reserve(2000+i, allocator.SKU(sku), 1))
 			var both [2]allocator.Code
 			var under sync.WaitGroup
@@ -195,18 +198,19 @@ func TestConcurrentConfirmsGetSameResult(t *testing.T) {
 			under.Go(func() { both[1] = attempt(confirm).Code })
 			under.Wait()
 			if both[0] != both[1] {
-				t.Errorf("the unit is back after %v: the first attempt is told %v, the second %v", time.Duration(i)*commit/5, both[0], both[1])
+				t.Errorf("with the cancellation after %v, the attempts returned %v and %v, want the same code",
+					time.Duration(i)*commit/5, both[0], both[1])
 			}
 			answers[both]++
 		}
 		if len(answers) < 2 {
-			t.Errorf("nothing depends on when the unit comes back: %v", answers)
+			t.Errorf("all timings gave the results %v, want both a success and a rejection", answers)
 		}
 	})
 }
 
-// TestRejectedReserveSucceedsOnRetry asks again, knowing that it was refused, when a unit has come
-// back: here, and through another node.
+// TestRejectedReserveSucceedsOnRetry retries a rejected reservation after a unit has become available, through the
+// leader and through the other nodes.
 func TestRejectedReserveSucceedsOnRetry(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
@@ -222,20 +226,19 @@ func TestRejectedReserveSucceedsOnRetry(t *testing.T) {
 				return resultOf(t, node.Dispatcher().Do(t.Context(), 0, reserve(10*i+2, sku, 1).AppendTo(nil)))
 			}
 			if r := ask(); r.Code != allocator.CodeInsufficientStock {
-				t.Fatalf("%s: of one unit two are sold: %v", n, r.Code)
+				t.Fatalf("%s: the second Reserve of one unit returned %v, want CodeInsufficientStock", n, r.Code)
 			}
 			c.apply(leader, 0, (&allocator.Cancel{ID: held.Reservation.ID}).AppendTo(nil))
 			if r := ask(); r.Code != allocator.CodeOK {
-				t.Errorf("%s: the unit is back, and asked for again: %v", n, r.Code)
+				t.Errorf("%s: the retry after the cancellation returned %v, want CodeOK", n, r.Code)
 			}
 		}
 	})
 }
 
-// TestUnreachableStockNamesItsShard asks real nodes, through the dispatcher, for a unit that
-// lies on a shard without a majority. The deadlines along the way must leave the
-// home shard the time to say which shard is missing: an unknown outcome would be
-// wrong, because nothing was done.
+// TestUnreachableStockNamesItsShard reserves a unit that is on a shard without a quorum. The timeouts along the
+// path must leave the home shard enough time to report which shard is unavailable. An unknown outcome would be
+// wrong, because nothing was applied.
 func TestUnreachableStockNamesItsShard(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 4, 2, func(cfg *Config) { cfg.Replicas = 3 })
@@ -244,9 +247,9 @@ func TestUnreachableStockNamesItsShard(t *testing.T) {
 		sku := allocator.SKU(skuAnchoredOn(1, 2, "far"))
 		c.waitForLeader(1)
 		if res := c.apply(c.nodes["n2"], 1, putSKU(string(sku), 1).AppendTo(nil)); !res.Created {
-			t.Fatal(res)
+			t.Fatalf("PutSKU returned %+v, want Created", res)
 		}
-		c.stop("n4") // shard 1 lives on n4, n1, n2; shard 0 on n1, n2, n3
+		c.stop("n4") // Shard 1 is on n4, n1 and n2. Shard 0 is on n1, n2 and n3.
 		c.stop("n1")
 		c.waitForLeader(0)
 		<-time.After(3 * time.Second)
@@ -257,15 +260,15 @@ func TestUnreachableStockNamesItsShard(t *testing.T) {
 			r := c.nodes["n2"].Dispatcher().Do(ctx, 0, cmd.AppendTo(nil))
 			cancel()
 			if r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonStockUnreachable || r.Shard != 1 {
-				t.Errorf("%v %v, shard %d", r.Outcome, r.Reason, r.Shard)
+				t.Errorf("got outcome %v, reason %v and shard %d, want NotApplied, ReasonStockUnreachable and shard 1",
+					r.Outcome, r.Reason, r.Shard)
 			}
 		}
 	})
 }
 
-// TestDeposedAnchorDoesNotDenySKU cuts the leader of an anchor off. Until it knows
-// that another has taken over it must not say that a SKU does not exist: the other
-// may have made it, and sold of it.
+// TestDeposedAnchorDoesNotDenySKU isolates the leader of an anchor shard. It must not report that a SKU does not
+// exist, because a new leader may already have created the SKU and sold units of it.
 func TestDeposedAnchorDoesNotDenySKU(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
@@ -281,14 +284,14 @@ func TestDeposedAnchorDoesNotDenySKU(t *testing.T) {
 		}
 		c.createSKU(old, 0, "a")
 		if a := ask(old); a.Reason != shardrpc.ReasonNone || !a.Exist[0] || a.Exist[1] {
-			t.Fatalf("%+v", a)
+			t.Fatalf("the lookup returned %+v, want a to exist and b not to exist", a)
 		}
 		c.net.Isolate(string(old.ID()), true)
 		if !old.replica(0).isReadyLeader() {
-			t.Fatal("it knows already that it is cut off")
+			t.Fatal("the isolated leader has already stepped down, want it to still lead for the next check")
 		}
 		if a := ask(old); a.Reason == shardrpc.ReasonNone {
-			t.Errorf("who is cut off says %v", a.Exist)
+			t.Errorf("the isolated leader returned %v, want it to reject the lookup", a.Exist)
 		}
 		c.net.Isolate(string(old.ID()), false)
 	})

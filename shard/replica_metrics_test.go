@@ -9,7 +9,8 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// TestNoLagMetricForUnseenFollower: a leader that has just started must not tell that a node that is away lacks the whole log.
+// TestNoLagMetricForUnseenFollower checks that a restarted leader reports no lag for a follower that is down. The
+// lag is unknown, and would otherwise appear to be the whole log.
 func TestNoLagMetricForUnseenFollower(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
@@ -23,7 +24,7 @@ func TestNoLagMetricForUnseenFollower(t *testing.T) {
 		c.start("n1", "n2")
 		lags, err := testutil.GatherAndCount(c.waitForLeader(0).cfg.Metrics.(*prometheus.Registry), "stockade_shard_follower_lag_entries")
 		if err != nil || lags != 1 {
-			t.Errorf("%d followers have a lag, %v", lags, err)
+			t.Errorf("got %d lag series (error %v), want 1", lags, err)
 		}
 	})
 }

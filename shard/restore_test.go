@@ -17,9 +17,10 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// A cluster that is half restored sells nothing, whoever leads, until the restore is repeated. That goes
-// on where it was. Then the cluster uses as many shards as the old one, and its nodes can still apply what their
-// logs have from before.
+// TestInterruptedRestore checks that a partly restored cluster rejects all commands, even after a failover, until
+// the restore is repeated. The repeated restore must continue where the first stopped. Afterwards, the cluster must
+// have the backup's number of anchor shards, and must still be able to replay its log entries from before the
+// restore.
 func TestInterruptedRestore(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		const shards = 2
@@ -37,7 +38,8 @@ func TestInterruptedRestore(t *testing.T) {
 		c := newTestCluster(t, 3, shards, func(cfg *Config) { cfg.InUse = 1 })
 		c.startAll()
 		defer c.stopAll()
-		for _, times := range []int{5000, 1} { // enough for replicas to compare what they answered, with the next entry
+		// That is enough for the next entry to make the replicas compare state hashes.
+		for _, times := range []int{5000, 1} {
 			c.pullUnknownSKU(times, allocator.SKU(skuAnchoredOn(1, shards, "typo")))
 		}
 		reader, err := raftfsm.NewBackupReader(bytes.NewReader(saved.Bytes()))
@@ -61,7 +63,8 @@ func TestInterruptedRestore(t *testing.T) {
 				r := n.Dispatcher().Do(ctx, s, putSKU("new", 1).AppendTo(nil))
 				cancel()
 				if r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonRestoring {
-					t.Errorf("%s: %v, %v", when, r.Outcome, r.Reason)
+					t.Errorf("%s: the proposal has outcome %v with reason %v, want NotApplied with ReasonRestoring",
+						when, r.Outcome, r.Reason)
 				}
 			}
 		}
@@ -80,27 +83,28 @@ func TestInterruptedRestore(t *testing.T) {
 		}
 		_, err = c.nodes["n2"].Restore(context.Background(), bytes.NewReader(saved.Bytes()))
 		if !errors.Is(err, backup.ErrNodeMissing) || !strings.Contains(err.Error(), "node n1 is unreachable") {
-			t.Errorf("with a node that is down: %v", err)
+			t.Errorf("Restore with a stopped node returned %v, want ErrNodeMissing for n1", err)
 		}
 		c.start("n1")
-		must(t, restore(0).Open()) // and then that one failed as well
+		must(t, restore(0).Open()) // Simulate a restore that fails after opening one shard.
 		c.waitForLeader(0)
 		_, err = c.nodes["n1"].Restore(context.Background(), bytes.NewReader(saved.Bytes()))
 		must(t, err)
 		for s, sku := range skus {
 			if n := c.waitForLeader(allocator.ShardID(s)); !hasSKU(n, allocator.ShardID(s), sku) {
-				t.Errorf("shard %d does not know %s", s, sku)
+				t.Errorf("shard %d lacks %s after the restore, want it to exist", s, sku)
 			}
 		}
 		c.stopAll()
 		c.startAll()
 		if n := c.waitForLeader(1); n.Cluster().Used() != shards || !hasSKU(n, 1, skus[1]) {
-			t.Errorf("after a restart %d shards are used", n.Cluster().Used())
+			t.Errorf("after a restart, the cluster has %d anchor shards, want %d with their SKUs",
+				n.Cluster().Used(), shards)
 		}
 	})
 }
 
-// pullUnknownSKU asks shard 0 for units of a SKU that does not exist, as other shards do.
+// pullUnknownSKU asks shard 0 repeatedly to transfer a SKU that does not exist, as another shard would.
 func (c *testCluster) pullUnknownSKU(times int, sku allocator.SKU) {
 	c.t.Helper()
 	var answered sync.WaitGroup
@@ -110,7 +114,8 @@ func (c *testCluster) pullUnknownSKU(times int, sku allocator.SKU) {
 		answered.Add(1)
 		via.Propose(&shardrpc.Proposal{Command: cmd.AppendTo(nil), Deadline: time.Now().Add(10 * time.Second), Done: func(r shardrpc.Response) {
 			if r.Outcome != shardrpc.Applied || allocator.ResultCode(r.Result) != allocator.CodeSKUNotFound {
-				c.t.Errorf("%v, %v", r.Outcome, r.Reason)
+				c.t.Errorf("the transfer has outcome %v with reason %v, want Applied with CodeSKUNotFound",
+					r.Outcome, r.Reason)
 			}
 			answered.Done()
 		}})

@@ -11,8 +11,8 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// A node whose peers fell silent is stopped while it dials them: the packets vanish,
-// so nobody refuses, and the dial goes on for seconds.
+// TestCloseDoesNotWaitForDials closes a node while it dials peers that drop all packets. Such a dial would take
+// seconds to time out.
 func TestCloseDoesNotWaitForDials(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
@@ -27,19 +27,19 @@ func TestCloseDoesNotWaitForDials(t *testing.T) {
 				c.net.Break(name, other)
 			}
 		}
-		<-time.After(time.Second) // its heartbeats dial by now
-		began := time.Now()
+		<-time.After(time.Second) // The node's heartbeats are dialing by now.
+		start := time.Now()
 		if err := old.Close(context.Background()); err != nil {
 			t.Error(err)
 		}
 		delete(c.nodes, name)
-		if took := time.Since(began); took > time.Second {
-			t.Errorf("closing took %v", took)
+		if took := time.Since(start); took > time.Second {
+			t.Errorf("Close took %v, want at most 1s", took)
 		}
 	})
 }
 
-// A node that is stopped while its disk hangs can't end in time, and says why.
+// TestCloseReportsHungDisk checks that Close times out while the disk hangs, and that its error names the disk.
 func TestCloseReportsHungDisk(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
@@ -52,14 +52,14 @@ func TestCloseReportsHungDisk(t *testing.T) {
 		defer disk.Stall(false)
 		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 		defer cancel()
-		go old.Dispatcher().Do(ctx, 0, putSKU("a", 1).AppendTo(nil)) // which Close waits for
+		go old.Dispatcher().Do(ctx, 0, putSKU("a", 1).AppendTo(nil)) // Close waits for this proposal.
 		<-time.After(100 * time.Millisecond)
 		err := old.Close(ctx)
 		if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, wal.ErrHung) {
-			t.Fatalf("close: %v", err)
+			t.Fatalf("Close returned %v, want DeadlineExceeded and wal.ErrHung", err)
 		}
 		if err := old.Close(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("close once more: %v", err)
+			t.Errorf("the second Close returned %v, want DeadlineExceeded", err)
 		}
 		assertContains(t, err.Error(), "shard 0 did not shut down", "the disk has not responded for 3s", "check the disk")
 	})

@@ -10,9 +10,9 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// A follower that has another entry at the last index of a snapshot that it is sent can't go on
-// (see package snapshots). Its node stops, and is good again after a start. Its log ends with the
-// snapshot's last entry, or behind it.
+// TestSnapshotConflictingWithLogStopsNode sends a snapshot to a follower that has a different entry at the
+// snapshot's last index (see package snapshots). The node must stop, and must work after a restart. The follower's
+// log ends either at or after that index.
 func TestSnapshotConflictingWithLogStopsNode(t *testing.T) {
 	for _, beyond := range []uint64{0, 10} {
 		t.Run(fmt.Sprintf("%d entries beyond", beyond), func(t *testing.T) { simtime.Test(t, conflictCase{beyond}.run) })
@@ -20,7 +20,7 @@ func TestSnapshotConflictingWithLogStopsNode(t *testing.T) {
 }
 
 type conflictCase struct {
-	extraEntries uint64 // entries of the follower behind the snapshot's last index
+	extraEntries uint64 // How far the follower's log extends beyond the snapshot.
 }
 
 func (k conflictCase) startCluster(t *testing.T) *testCluster {
@@ -31,9 +31,8 @@ func (k conflictCase) startCluster(t *testing.T) *testCluster {
 	return c
 }
 
-// createConflict cuts the leader off while it writes entries that are never committed,
-// has the others go on until there is a snapshot that ends among the indexes of
-// these entries, and lets it come back.
+// createConflict isolates the leader while it appends entries that are never committed. The other nodes continue,
+// and take a snapshot that ends at one of those indexes. The old leader then reconnects as a follower.
 func (k conflictCase) createConflict(t *testing.T, c *testCluster) (follower, leader *Node) {
 	t.Helper()
 	const lost = 30
@@ -41,7 +40,7 @@ func (k conflictCase) createConflict(t *testing.T, c *testCluster) (follower, le
 	r := follower.replica(0)
 	c.createSKU(follower, 0, "before")
 	for _, n := range c.nodes {
-		eventually(t, "all have what was before", func() bool { return hasSKU(n, 0, "before") })
+		eventually(t, "all replicas have the first SKU", func() bool { return hasSKU(n, 0, "before") })
 	}
 	c.net.Isolate(string(follower.ID()), true)
 	for range lost {
@@ -58,7 +57,8 @@ func (k conflictCase) createConflict(t *testing.T, c *testCluster) (follower, le
 	must(t, o.group.Raft.Snapshot().Error())
 	c.createSKU(leader, 0, "last")
 	if first, err := leader.wal.Log(0).FirstIndex(); err != nil || o.group.Raft.AppliedIndex() != last-k.extraEntries+1 || first < last-lost {
-		t.Fatalf("the leader has entries %d to %d: %v; the follower's end with %d", first, o.group.Raft.AppliedIndex(), err, last)
+		t.Fatalf("the leader has entries %d to %d (error %v), want a snapshot within the follower's entries, which end at %d",
+			first, o.group.Raft.AppliedIndex(), err, last)
 	}
 	c.net.Isolate(string(follower.ID()), false)
 	return follower, leader
@@ -74,7 +74,7 @@ func (k conflictCase) run(t *testing.T) {
 	case err := <-node.Fatal():
 		assertContains(t, err.Error(), clusterconfig.ReplicaDir(node.cfg.DataDir, 0), "uncommitted entries", "the snapshot has term", "restart it")
 	case <-time.After(time.Minute):
-		t.Fatal("the node goes on")
+		t.Fatal("the node is still running after a minute, want a fatal error")
 	}
 	c.createSKU(leader, 0, "meanwhile")
 	must(t, node.Close(context.Background()))
@@ -83,12 +83,12 @@ func (k conflictCase) run(t *testing.T) {
 	for _, sku := range []string{"before", "sku-0", "last", "meanwhile"} {
 		eventually(t, "the follower has "+sku, func() bool { return hasSKU(again, 0, sku) })
 	}
-	c.stop(name) // what it has written meanwhile is whole
+	c.stop(name) // The data written since the restart must be intact.
 	c.start(name)
 	c.createSKU(c.waitForLeader(0), 0, "end")
 	again = c.nodes[name]
-	eventually(t, "the follower goes on", func() bool { return hasSKU(again, 0, "end") })
+	eventually(t, "the follower applies new entries", func() bool { return hasSKU(again, 0, "end") })
 	if n := countAlarms(t, leader, again, "snapshots"); n != 0 {
-		t.Errorf("%v alarms", n)
+		t.Errorf("got %v snapshot alarms, want 0", n)
 	}
 }

@@ -25,14 +25,14 @@ func listSnapshots(t *testing.T, cfg Config) []string {
 	return all
 }
 
-// snapshotIndex reads the index from a name like 2-17-946684800855.
+// snapshotIndex returns the log index in a snapshot name such as 2-17-946684800855.
 func snapshotIndex(path string) int {
 	i, _ := strconv.Atoi(strings.Split(filepath.Base(path), "-")[1])
 	return i
 }
 
-// newClusterWithSnapshots runs one node that has taken two snapshots, with commands
-// before, between and after, and stops it.
+// newClusterWithSnapshots returns a stopped single-node cluster that has two snapshots, with commands before,
+// between and after them.
 func newClusterWithSnapshots(t *testing.T) *testCluster {
 	t.Helper()
 	c := newTestCluster(t, 1, 1, nil)
@@ -48,7 +48,7 @@ func newClusterWithSnapshots(t *testing.T) *testCluster {
 	}
 	c.stopAll()
 	if got := listSnapshots(t, c.config("n1")); len(got) != 2 {
-		t.Fatalf("%d snapshots", len(got))
+		t.Fatalf("the replica has %d snapshots, want 2", len(got))
 	}
 	return c
 }
@@ -61,13 +61,13 @@ func TestSnapshotsAreUsed(t *testing.T) {
 		n := c.waitForLeader(0)
 		for i := range 15 {
 			if !hasSKU(n, 0, "sku-"+strconv.Itoa(i)) {
-				t.Errorf("sku-%d is gone", i)
+				t.Errorf("sku-%d is missing after the restart, want it to exist", i)
 			}
 		}
 	})
 }
 
-// A damaged snapshot keeps the node from starting.
+// TestDamagedSnapshot checks that a node with a corrupt snapshot does not start.
 func TestDamagedSnapshot(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newClusterWithSnapshots(t)
@@ -78,7 +78,7 @@ func TestDamagedSnapshot(t *testing.T) {
 	})
 }
 
-// corruptByte damages the byte at a place between 0 and 1.
+// corruptByte inverts one byte of a file. fraction is its relative position, from 0 to 1.
 func corruptByte(t *testing.T, path string, fraction float64) {
 	t.Helper()
 	b := readAll(t, path)
@@ -86,8 +86,8 @@ func corruptByte(t *testing.T, path string, fraction float64) {
 	must(t, os.WriteFile(path, b, atomicfile.FileMode))
 }
 
-// A snapshot of another cluster is whole by Raft's checksum; the state machine
-// refuses it, and Raft must not fall back.
+// TestForeignSnapshotIsRejected gives a node a snapshot of another cluster, which has a valid checksum. The state
+// machine must reject it, and Raft must not fall back to an older state.
 func TestForeignSnapshotIsRejected(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c, other := newClusterWithSnapshots(t), newClusterWithSnapshots(t)
@@ -102,7 +102,8 @@ func TestForeignSnapshotIsRejected(t *testing.T) {
 	})
 }
 
-// A follower that missed more than the log reaches back is sent a snapshot.
+// TestFollowerCatchesUpBySnapshot checks that a follower receives a snapshot if the leader's log no longer has the
+// entries that it lacks.
 func TestFollowerCatchesUpBySnapshot(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) {
@@ -125,16 +126,16 @@ func TestFollowerCatchesUpBySnapshot(t *testing.T) {
 		node := c.nodes[string(late)]
 		eventually(t, "the follower catches up", func() bool { return hasSKU(node, 0, "last") && hasSKU(node, 0, "sku-0") })
 		if len(listSnapshots(t, node.cfg)) == 0 {
-			t.Error("it needed no snapshot")
+			t.Error("the follower has no snapshot, want it to have received one")
 		}
 		all := listSnapshots(t, node.cfg)
 		newest := uint64(snapshotIndex(all[len(all)-1]))
 		if first, err := node.wal.Log(0).FirstIndex(); err != nil || first <= newest {
-			t.Errorf("entries from %d on are left below a snapshot of %d: %v", first, newest, err)
+			t.Errorf("the log starts at %d (error %v), want it to start after the snapshot at %d", first, err, newest)
 		}
 		c.stop(string(late))
 		c.start(string(late))
 		node = c.nodes[string(late)]
-		eventually(t, "it still has everything", func() bool { return hasSKU(node, 0, "last") && hasSKU(node, 0, "sku-0") })
+		eventually(t, "the follower has all data after a restart", func() bool { return hasSKU(node, 0, "last") && hasSKU(node, 0, "sku-0") })
 	})
 }

@@ -12,24 +12,24 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// TestQuorumFromStaleDisks has n3 come back from an old copy of its disk beside n2, which was away
-// meanwhile. Nobody who is there can know what n1 and n3 have acknowledged since. When n1 returns it must
-// not mix the two histories: it ends, says why, and keeps what it has; the others go on. Either log may have
-// the place where the histories part, or begin behind it.
+// TestQuorumFromStaleDisks restarts n3 from a stale copy of its disk, together with n2, which was down meanwhile.
+// Neither can know what n1 and n3 acknowledged after the copy was taken. When n1 returns, it must not mix the two
+// logs. It must exit with an explanation and keep its data, while the other nodes continue. On either side, the
+// point of divergence may be in the log or already compacted into a snapshot.
 func TestQuorumFromStaleDisks(t *testing.T) {
 	for name, tt := range map[string]divergenceCase{
-		"whole logs":                      {1, false, false},
-		"their snapshot ends before":      {1, true, false},
-		"their snapshot ends behind":      {40, true, false},
-		"both have snapshots, theirs old": {1, true, true},
-		"both have snapshots, theirs new": {40, true, true},
-		"only the lost one has":           {1, false, true},
+		"no snapshots":                                 {1, false, false},
+		"the quorum has a short snapshot":              {1, true, false},
+		"the quorum has a long snapshot":               {40, true, false},
+		"both have snapshots, the quorum's is shorter": {1, true, true},
+		"both have snapshots, the quorum's is longer":  {40, true, true},
+		"only the returning node has a snapshot":       {1, false, true},
 	} {
 		t.Run(name, func(t *testing.T) { testQuorumFromStaleDisks(t, tt) })
 	}
 }
 
-// divergenceCase is what the others write when n1 is gone, and whose logs begin behind a snapshot.
+// divergenceCase sets how many entries the quorum writes while n1 is down, and which side compacts its log.
 type divergenceCase struct {
 	entries                       int
 	compacted, returningCompacted bool
@@ -38,7 +38,7 @@ type divergenceCase struct {
 func testQuorumFromStaleDisks(t *testing.T, other divergenceCase) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Storage.Trailing = 0 })
-		clear(c.disks) // their files are to be copied
+		clear(c.disks) // Use real files, which can be copied.
 		c.startAll()
 		defer c.stopAll()
 		c.createSKU(c.waitForLeader(0), 0, "before")
@@ -65,7 +65,7 @@ func testQuorumFromStaleDisks(t *testing.T, other divergenceCase) {
 		if other.compacted {
 			must(t, c.waitForLeader(0).replica(0).group.Raft.Snapshot().Error())
 		}
-		for range 2 { // a restart does not help
+		for range 2 { // A restart must fail in the same way.
 			c.start("n1")
 			n := c.nodes["n1"]
 			delete(c.nodes, "n1")
@@ -73,19 +73,20 @@ func testQuorumFromStaleDisks(t *testing.T, other divergenceCase) {
 			case err := <-n.Fatal():
 				assertContains(t, err.Error(), "differs from the other nodes", "older copies of their disks", "the only record")
 			case <-time.After(time.Minute):
-				t.Error("n1 goes on")
+				t.Error("n1 is still running after a minute, want a fatal error")
 			}
 			must(t, n.Close(context.Background()))
 		}
 		c.createSKU(c.waitForLeader(0), 0, "goes-on")
 		if hasSKU(c.waitForLeader(0), 0, "lost-1") {
-			t.Error("the histories are mixed")
+			t.Error("the leader has an entry from n1's log, want the logs to stay separate")
 		}
 	})
 }
 
-// TestStaleDiskIsDetectedByPeer has n3 come back from an old copy while n1 runs, which knows that it had more.
-// When n1 is cut off before n3 has caught up, n3 and n2, which was away, must not elect each other.
+// TestStaleDiskIsDetectedByPeer restarts n3 from a stale copy of its disk while n1, which knows what n3
+// acknowledged, is running. If n1 is isolated before n3 has caught up, n3 and the outdated n2 must not elect a
+// leader.
 func TestStaleDiskIsDetectedByPeer(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var log logBuffer
@@ -105,7 +106,7 @@ func TestStaleDiskIsDetectedByPeer(t *testing.T) {
 		copyDir(t, old, dir)
 
 		c.start("n3")
-		eventually(t, "n3 knows that it lacks something", func() bool { return strings.Contains(log.take(), "is missing entries that it had acknowledged") })
+		eventually(t, "n3 detects its missing entries", func() bool { return strings.Contains(log.take(), "is missing entries that it had acknowledged") })
 		c.net.Isolate("n1", true)
 		c.start("n2")
 		never := time.After(time.Minute)
@@ -114,7 +115,7 @@ func TestStaleDiskIsDetectedByPeer(t *testing.T) {
 		for waiting := true; waiting; {
 			for name, n := range c.nodes {
 				if n.replica(0).isReadyLeader() && !hasSKU(n, 0, "sold") {
-					t.Fatalf("%s leads, and what was sold is gone", name)
+					t.Fatalf("%s leads without an acknowledged write, want no such leader", name)
 				}
 			}
 			select {
@@ -125,7 +126,7 @@ func TestStaleDiskIsDetectedByPeer(t *testing.T) {
 		}
 		c.net.Isolate("n1", false)
 		if leader := c.waitForLeader(0); !hasSKU(leader, 0, "sold") {
-			t.Errorf("%s leads without what was sold", leader.ID())
+			t.Errorf("%s leads without an acknowledged write, want the write to survive", leader.ID())
 		}
 		eventually(t, "n3 votes again", func() bool { return !c.nodes["n3"].replica(0).group.Rebuilding() })
 	})

@@ -17,8 +17,7 @@ import (
 	"stockade/shard/transport/peerport"
 )
 
-// mustFailToOpen opens nodes with their own configurations side by side, expects all
-// to fail before timeout, and returns the errors.
+// mustFailToOpen opens nodes concurrently, expects each to fail within timeout, and returns the error messages.
 func mustFailToOpen(t *testing.T, timeout time.Duration, cfgs ...Config) []string {
 	t.Helper()
 	errs := make([]string, len(cfgs))
@@ -29,7 +28,7 @@ func mustFailToOpen(t *testing.T, timeout time.Duration, cfgs ...Config) []strin
 			defer cancel()
 			n, err := Open(ctx, cfg)
 			if err == nil {
-				t.Errorf("%s was opened", cfg.NodeID)
+				t.Errorf("Open(%s) succeeded, want an error", cfg.NodeID)
 				_ = n.Close(context.Background())
 				return
 			}
@@ -40,7 +39,8 @@ func mustFailToOpen(t *testing.T, timeout time.Duration, cfgs ...Config) []strin
 	return errs
 }
 
-// mustRejectCorruptNode opens a damaged node, which must change no file but note why it ended, and returns the error.
+// mustRejectCorruptNode expects Open to report corruption and to modify only the lock and fault files. It returns
+// the error message.
 func mustRejectCorruptNode(t *testing.T, cfg Config) string {
 	t.Helper()
 	files := func() string {
@@ -57,7 +57,7 @@ func mustRejectCorruptNode(t *testing.T, cfg Config) string {
 	err := mustFailToOpen(t, time.Minute, cfg)[0]
 	assertContains(t, err, "is corrupt", "The data was not modified", "To repair the")
 	if after := files(); after != before {
-		t.Errorf("%s\nbefore:\n%s\nafter:\n%s", err, before, after)
+		t.Errorf("Open failed with %q and modified files, want no changes\nbefore:\n%s\nafter:\n%s", err, before, after)
 	}
 	return err
 }
@@ -66,12 +66,13 @@ func assertContains(t *testing.T, text string, want ...string) {
 	t.Helper()
 	for _, w := range want {
 		if !strings.Contains(text, w) {
-			t.Errorf("%q does not say %q", text, w)
+			t.Errorf("got %q, want it to contain %q", text, w)
 		}
 	}
 }
 
-// A cluster that can't form says so on all its nodes, and can be started again.
+// TestConflictingSettingsPreventBootstrap checks that all nodes report conflicting settings, and can form the
+// cluster once the settings match.
 func TestConflictingSettingsPreventBootstrap(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 2, 4, nil)
@@ -86,7 +87,8 @@ func TestConflictingSettingsPreventBootstrap(t *testing.T) {
 	})
 }
 
-// Later starts may leave the list of initial nodes away, or give new addresses in it.
+// TestRestartWithChangedAddresses checks that a restart may omit the list of initial nodes, or supply new addresses
+// in it.
 func TestRestartWithChangedAddresses(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
@@ -110,7 +112,7 @@ func TestRestartWithChangedAddresses(t *testing.T) {
 	})
 }
 
-// natNetwork is a network in which dialling an address arrives at another one.
+// natNetwork is a network that redirects connections from one address to another.
 type natNetwork struct {
 	peerport.Network
 	from, to string
@@ -124,7 +126,8 @@ func (n natNetwork) Dial(ctx context.Context, node, addr string) (net.Conn, erro
 	return n.Network.Dial(ctx, node, addr)
 }
 
-// A node behind a translation of addresses tells others the one that they know.
+// TestNodeBehindNAT checks that a node behind NAT reports the address that the other nodes know, and not its listen
+// address.
 func TestNodeBehindNAT(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
@@ -143,8 +146,8 @@ func TestNodeBehindNAT(t *testing.T) {
 	})
 }
 
-// A node that is given the data directory of another cluster, with the same
-// names in it, is told so and ends; the others go on.
+// TestDirectoryOfAnotherCluster starts a node with the data directory of another cluster that has the same node
+// IDs. That node must exit with an explanation, and the other nodes must keep running.
 func TestDirectoryOfAnotherCluster(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		other := newTestCluster(t, 3, 1, nil)
@@ -164,7 +167,7 @@ func TestDirectoryOfAnotherCluster(t *testing.T) {
 		c.createSKU(c.waitForLeader(0), 0, "a")
 		for _, n := range c.nodes {
 			if len(n.Fatal()) > 0 {
-				t.Error(<-n.Fatal())
+				t.Errorf("%s stopped with %v, want it to keep running", n.ID(), <-n.Fatal())
 			}
 		}
 	})

@@ -8,8 +8,9 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// TestShardsFollowSalesStateInConfig tells no shard of a stop, as when the router dies: its leader takes it from the cluster's record before the next
-// reservation, and an idle one resumes by itself.
+// TestShardsFollowSalesStateInConfig stops sales only in the cluster configuration, as happens if the router dies
+// before it informs the shards. A leader must apply the stop before the next reservation, and an idle shard must
+// resume by itself.
 func TestShardsFollowSalesStateInConfig(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
@@ -25,7 +26,7 @@ func TestShardsFollowSalesStateInConfig(t *testing.T) {
 		change(true)
 		reserve := &allocator.Reserve{Key: allocator.Key{1}, Lines: []allocator.Line{{SKU: allocator.SKU(sku), Quantity: 1}}}
 		if res := c.apply(c.waitForLeader(1), 1, reserve.AppendTo(nil)); res.Code != allocator.CodeSKUPaused {
-			t.Errorf("it sells: %v", res.Code)
+			t.Errorf("Reserve returned %v while sales were stopped, want CodeSKUPaused", res.Code)
 		}
 		change(false)
 		eventually(t, "shard 1 resumes", func() bool { return c.waitForLeader(1).replicas.get(1).fsm.Progress().SalesTurn == 2 })

@@ -16,23 +16,23 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// stuckTransferEnv tells the child process which of the cases below it is.
+// stuckTransferEnv tells the child process which case to run.
 const stuckTransferEnv = "STOCKADE_TEST_WEDGE"
 
-// Hazard: an interrupted transfer of leadership wedges a group (hashicorp/raft
-// issue 696): the leader of that time says "transfer in progress" for ever, also
-// in a term that it wins later, and refuses everything.
+// TestStuckLeadershipTransfer covers a hazard of hashicorp/raft (issue 696). After an interrupted leadership
+// transfer, the leader rejects all requests with "transfer in progress" forever, even in later terms.
 //
-// The state is the real one, made by the real library (see wedge), and its
-// goroutines never end, which a bubble of virtual time does not forgive. So each
-// case runs in a process of its own, that exits from inside the bubble.
+// The test provokes the bug in the real library (see makeTransferStuck). The stuck goroutines never exit, which
+// virtual time treats as a deadlock. Each case therefore runs in a child process that exits from inside the
+// simulation.
 func TestStuckLeadershipTransfer(t *testing.T) {
-	for _, name := range []string{"without the watch", "with it"} {
+	for _, name := range []string{"without the watchdog", "with the watchdog"} {
 		t.Run(name, func(t *testing.T) {
-			child := exec.Command(os.Args[0], "-test.run=^TestWedgedTransferChild$", "-test.v", "-test.timeout=2m")
-			child.Env = append(os.Environ(), stuckTransferEnv+"="+name, "TMPDIR="+t.TempDir()) // the child removes nothing
+			child := exec.Command(os.Args[0], "-test.run=^TestStuckLeadershipTransferChild$", "-test.v", "-test.timeout=2m")
+			// The child does not clean up.
+			child.Env = append(os.Environ(), stuckTransferEnv+"="+name, "TMPDIR="+t.TempDir())
 			if out, err := child.CombinedOutput(); err != nil || !strings.Contains(string(out), childPassedMessage) {
-				t.Fatalf("%v\n%s", err, out)
+				t.Fatalf("the child process returned %v, want it to pass:\n%s", err, out)
 			}
 		})
 	}
@@ -40,15 +40,15 @@ func TestStuckLeadershipTransfer(t *testing.T) {
 
 const childPassedMessage = "the case has passed"
 
-// TestStuckLeadershipTransferChild is the child process of TestStuckLeadershipTransfer, and else
-// nothing.
+// TestStuckLeadershipTransferChild is the child process of TestStuckLeadershipTransfer. It is skipped in a normal
+// run.
 func TestStuckLeadershipTransferChild(t *testing.T) {
 	name := os.Getenv(stuckTransferEnv)
 	if name == "" {
-		t.Skip("only for TestWedgedTransfer")
+		t.Skip("runs only as a child of TestStuckLeadershipTransfer")
 	}
 	simtime.Test(t, func(t *testing.T) {
-		defer func() { // the goroutines of the transfer never end
+		defer func() { // The goroutines of the transfer never exit.
 			if t.Failed() {
 				os.Exit(1)
 			}
@@ -58,7 +58,7 @@ func TestStuckLeadershipTransferChild(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
-		if name == "with it" {
+		if name == "with the watchdog" {
 			checkWatchdogStopsNode(t, c)
 		} else {
 			checkTransferStaysStuck(t, c)
@@ -66,15 +66,13 @@ func TestStuckLeadershipTransferChild(t *testing.T) {
 	})
 }
 
-// makeTransferStuck brings the leader of shard 0 into the state of issue 696 and gives its
-// node. What it takes from v1.8.0 of the library: a transfer asks the goroutine
-// that replicates to its target for a last round, through a channel with one
-// place. While that goroutine waits for a target with a hung disk, the first
-// transfer times out and leaves its question in the channel; the second one
-// blocks at the full channel, where it does not look whether it was called off
-// (leadershipTransfer in raft.go). When the leader then loses its term, the
-// replicating goroutine ends and nobody takes the question. The flag is not part
-// of the term, so the next term has it too.
+// makeTransferStuck provokes issue 696 in the leader of shard 0, and returns that node.
+//
+// It relies on these details of hashicorp/raft v1.8.0. A transfer asks the replication goroutine of its target for
+// a final round, through a channel of capacity 1. While that goroutine waits for a target with a hung disk, the
+// first transfer times out and leaves its request in the channel. The second transfer blocks on the full channel,
+// where it does not check for cancellation (leadershipTransfer in raft.go). When the leader then loses its term,
+// the replication goroutine exits and never drains the channel. The in-progress flag is not reset between terms.
 func makeTransferStuck(t *testing.T, c *testCluster) *Node {
 	t.Helper()
 	leader := c.waitForLeader(0)
@@ -95,7 +93,7 @@ func makeTransferStuck(t *testing.T, c *testCluster) *Node {
 
 	release := stallDisk(target.replica(0))
 	defer release()
-	c.createSKU(leader, 0, "during") // with the third; the target's answer hangs
+	c.createSKU(leader, 0, "during") // The third node completes the quorum while the target hangs.
 	for range 2 {
 		var err error
 		eventually(t, "no other transfer is under way", func() bool {
@@ -103,19 +101,19 @@ func makeTransferStuck(t *testing.T, c *testCluster) *Node {
 			return !errors.Is(err, raft.ErrLeadershipTransferInProgress)
 		})
 		if err == nil {
-			t.Fatal("the leadership was transferred to a node with a hung disk")
+			t.Fatal("the transfer to a node with a hung disk succeeded, want an error")
 		}
 	}
 	c.net.Isolate(string(third.ID()), true)
 	eventually(t, "the leader loses its term", func() bool { return !r.group.Leading() })
-	synctest.Wait() // all that ends with the term has been told so
+	synctest.Wait() // Let the goroutines of the term exit.
 	release()
 	eventually(t, "the target has answered", func() bool {
 		return hasSKU(target, 0, "before") && target.replica(0).group.Raft.LastIndex() >= r.group.Raft.LastIndex()
 	})
 	c.net.Isolate(string(third.ID()), false)
 
-	eventually(t, "the leader of before leads again", func() bool {
+	eventually(t, "the original leader leads again", func() bool {
 		for _, n := range c.nodes {
 			if n != leader && n.replica(0).isReadyLeader() {
 				_ = n.replica(0).group.Raft.LeadershipTransferToServer(r.server(), raft.ServerAddress(r.server())).Error()
@@ -126,50 +124,51 @@ func makeTransferStuck(t *testing.T, c *testCluster) *Node {
 	return leader
 }
 
-// checkTransferStaysStuck shows the hazard: nothing but the end of its node helps.
+// checkTransferStaysStuck demonstrates the hazard. Unless the node stops, the shard stays unavailable.
 func checkTransferStaysStuck(t *testing.T, c *testCluster) {
 	for _, n := range c.nodes {
-		n.shutdown.fatalOnce.Do(func() {}) // it goes on, whatever happens
+		n.shutdown.fatalOnce.Do(func() {}) // This disables Node.fatal.
 	}
 	r := makeTransferStuck(t, c).replica(0)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for ctx.Err() == nil {
 		if err := r.group.Raft.Barrier(time.Second).Error(); !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-			t.Fatalf("the group answers %v: if the library has learned to end its transfers, the watch may be let go", err)
+			t.Fatalf("Barrier returned %v, want ErrLeadershipTransferInProgress; if Raft has fixed this, the watchdog may be unnecessary",
+				err)
 		}
 		attempt, done := context.WithTimeout(ctx, 5*time.Second)
 		if a := c.otherNode(nil).Dispatcher().Do(attempt, 0, putSKU("after", 1).AppendTo(nil)); a.Outcome == shardrpc.Applied {
-			t.Fatal("the wedged group serves")
+			t.Fatal("the stuck group applied a command, want it to be unavailable")
 		}
 		done()
 	}
 	if !r.group.Leading() {
-		t.Error("it has lost its term by itself")
+		t.Error("the stuck leader stepped down by itself, want it to remain the leader")
 	}
 }
 
-// checkWatchdogStopsNode shows the remedy: the node ends itself and says why, the others
-// serve, nothing is lost, and the node is good again after a start.
+// checkWatchdogStopsNode demonstrates the fix. The node exits with an explanation, the other nodes take over
+// without data loss, and the node works after a restart.
 func checkWatchdogStopsNode(t *testing.T, c *testCluster) {
 	node := makeTransferStuck(t, c)
-	began := time.Now()
+	start := time.Now()
 	name := string(node.ID())
 	delete(c.nodes, name)
 	select {
 	case err := <-node.Fatal():
 		assertContains(t, err.Error(), "shard 0", "has been stuck for 10s", "restart it")
 	case <-time.After(time.Minute):
-		t.Fatal("the node goes on")
+		t.Fatal("the node is still running after a minute, want a fatal error")
 	}
 	next := c.waitForLeader(0)
-	if d := time.Since(began); d > 15*time.Second {
-		t.Errorf("the others took over after %v", d)
+	if d := time.Since(start); d > 15*time.Second {
+		t.Errorf("failover took %v, want at most 15s", d)
 	}
 	c.createSKU(next, 0, "after")
 	for _, sku := range []string{"before", "during"} {
 		if !hasSKU(next, 0, sku) {
-			t.Errorf("%s was acknowledged and is gone", sku)
+			t.Errorf("the new leader lacks the acknowledged SKU %s, want it to survive", sku)
 		}
 	}
 	must(t, node.Close(context.Background()))

@@ -22,7 +22,7 @@ import (
 	"stockade/shard/transport/peerport"
 )
 
-// tlsNetwork is a network on which connections are TLS.
+// tlsNetwork is a network whose connections use TLS.
 type tlsNetwork struct {
 	peerport.Network
 	certs *certs.Certs
@@ -46,14 +46,23 @@ func (s tlsNetwork) Dial(ctx context.Context, node, addr string) (net.Conn, erro
 	return s.certs.Secure(ctx, c, node)
 }
 
-// peerRequests are the requests that the peer port takes. Only a node may say who it is.
+// peerRequests maps paths of the peer port to sample requests. Only a node may send /hello.
 var peerRequests = map[string]any{
-	"/hello": nil, "/cluster": struct{}{}, "/change": clusterconfig.Change{Op: clusterconfig.Undrain, Node: "n1"}, "/status": struct{}{}, "/samples": 0,
-	"/buckets": shardrpc.BucketsRequest{SKU: "a", Shards: []allocator.ShardID{0}}, "/skus": shardrpc.SKUsRequest{Limit: 1}, "/exist": shardrpc.ExistRequest{},
-	"/open": shardrpc.OpenRequest{Limit: 1}, "/reservation": shardrpc.ReservationRequest{}, "/events": shardrpc.EventsRequest{},
+	"/hello":       nil,
+	"/cluster":     struct{}{},
+	"/change":      clusterconfig.Change{Op: clusterconfig.Undrain, Node: "n1"},
+	"/status":      struct{}{},
+	"/samples":     0,
+	"/buckets":     shardrpc.BucketsRequest{SKU: "a", Shards: []allocator.ShardID{0}},
+	"/skus":        shardrpc.SKUsRequest{Limit: 1},
+	"/exist":       shardrpc.ExistRequest{},
+	"/open":        shardrpc.OpenRequest{Limit: 1},
+	"/reservation": shardrpc.ReservationRequest{},
+	"/events":      shardrpc.EventsRequest{},
 }
 
-// checkPeerPortAuthorization sends each request to a node without a certificate, and with those of a router and of the other node.
+// checkPeerPortAuthorization sends each request to target without a certificate, with a router's certificate, and
+// with the other node's certificate. It checks which requests are rejected.
 func checkPeerPortAuthorization(t *testing.T, c *testCluster, certsByName map[string]*certs.Certs, target *Node) {
 	t.Helper()
 	self, _ := target.Cluster().Member(c.otherNode(target).ID())
@@ -74,33 +83,35 @@ func checkPeerPortAuthorization(t *testing.T, c *testCluster, certsByName map[st
 			cancel()
 			client.CloseIdleConnections()
 			waits := path == "/events" && from != "" && errors.Is(err, context.DeadlineExceeded)
-			answered := err == nil || waits || strings.Contains(err.Error(), "is not the leader of shard 0") // that may change meanwhile
+			// The leader may change meanwhile.
+			answered := err == nil || waits || strings.Contains(err.Error(), "is not the leader of shard 0")
 			refused := !answered || strings.Contains(fmt.Sprint(answer), "has a different name")
 			if want := from == "" || path == "/hello" && from == "r"; refused != want {
-				t.Errorf("%s with the certificate %q: %v, %v", path, from, answer, err)
+				t.Errorf("%s with the certificate %q returned %v and error %v, want rejected to be %v",
+					path, from, answer, err, want)
 			}
 		}
 	}
 }
 
-// TestNodeIdentityRequiresMatchingCertificate: nodes form a cluster over TLS and sell, and nobody takes part under the name
-// of a node with another certificate, neither before nor after.
+// TestNodeIdentityRequiresMatchingCertificate runs a cluster over TLS. No process may act as a node without that
+// node's certificate, either while the cluster forms or afterwards.
 func TestNodeIdentityRequiresMatchingCertificate(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "certs")
 		ca, err := certs.OpenAuthority(dir)
 		must(t, err)
-		of := make(map[string]*certs.Certs)
+		certsByName := make(map[string]*certs.Certs)
 		for _, m := range []certs.Member{{Name: "n1"}, {Name: "n2"}, {Name: "r", Router: true}} {
 			_, err := ca.Make(m, time.Hour)
 			must(t, err)
-			of[m.Name], err = certs.Open(filepath.Join(dir, m.Name), false)
+			certsByName[m.Name], err = certs.Open(filepath.Join(dir, m.Name), false)
 			must(t, err)
 		}
 		c := newTestCluster(t, 2, 1, nil)
-		c.configureNode = func(cfg *Config) { cfg.Network = tlsNetwork{cfg.Network, of[string(cfg.NodeID)]} }
+		c.configureNode = func(cfg *Config) { cfg.Network = tlsNetwork{cfg.Network, certsByName[string(cfg.NodeID)]} }
 		wrong := c.config("n2")
-		wrong.Network = tlsNetwork{c.net.Host("n2"), of["n1"]}
+		wrong.Network = tlsNetwork{c.net.Host("n2"), certsByName["n1"]}
 		errs := mustFailToOpen(t, time.Minute, c.config("n1"), wrong)
 		assertContains(t, errs[0], "the cluster has not formed")
 		assertContains(t, errs[1], `node "n2", but its certificate has a different name`)
@@ -110,22 +121,23 @@ func TestNodeIdentityRequiresMatchingCertificate(t *testing.T) {
 		leader := c.waitForLeader(0)
 		c.createSKU(c.otherNode(leader), 0, "a")
 
-		checkPeerPortAuthorization(t, c, of, leader)
+		checkPeerPortAuthorization(t, c, certsByName, leader)
 
-		network := tlsNetwork{c.net.Host("r"), of["r"]}
-		for _, as := range []string{"n2.00000000", ""} {
+		network := tlsNetwork{c.net.Host("r"), certsByName["r"]}
+		for _, serverID := range []string{"n2.00000000", ""} {
 			router := peernet.New(peernet.Config{
-				Cluster: leader.Cluster().ID, Self: as, Log: testLogger(t),
+				Cluster: leader.Cluster().ID, Self: serverID, Log: testLogger(t),
 				Format: func() format.Version { return format.Newest }, Newest: format.Newest,
 				Dial: func(ctx context.Context, to string) (net.Conn, error) { return network.Dial(ctx, to, to) },
 			})
 			_, err := router.Open(t.Context(), "n1", peernet.Backups, 0)
 			if err == nil {
-				t.Fatalf("a router gets a backup as %q", as)
+				t.Fatalf("a router opened a backup stream as %q, want an error", serverID)
 			}
 			assertContains(t, err.Error(), "the certificate does not match the node")
-			if _, err := router.Peer("n1").Conn(t.Context()); (err == nil) != (as == "") {
-				t.Errorf("a router connects as %q: %v", as, err)
+			if _, err := router.Peer("n1").Conn(t.Context()); (err == nil) != (serverID == "") {
+				t.Errorf("connecting with a router's certificate as %q returned %v, want success only without a node ID",
+					serverID, err)
 			}
 			router.Close()
 		}

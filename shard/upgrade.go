@@ -74,7 +74,10 @@ func (m *clusterManager) rollbackTimeLeft() allocator.Millis {
 // leader of shard 0.
 func (m *clusterManager) upgradeIfDue(ctx context.Context) {
 	r := m.replicas.get(0)
-	if m.rollbackTimeLeft() != rollbackWindowExpired || r == nil || !r.isReadyLeader() || m.commonFormat(ctx, m.Cluster()) < m.newestFormat {
+	if m.rollbackTimeLeft() != rollbackWindowExpired || r == nil || !r.isReadyLeader() {
+		return
+	}
+	if m.commonFormat(ctx, m.Cluster()) < m.newestFormat {
 		return
 	}
 	if _, err := m.changeAsLeader(ctx, clusterconfig.Change{Op: clusterconfig.Upgrade, Format: m.newestFormat}); err != nil {

@@ -13,7 +13,8 @@ import (
 
 const oldFormat, newFormat = format.Newest, format.Newest + 1
 
-// TestAutomaticUpgrade gives a node a version that knows a newer format. A day later the cluster uses it.
+// TestAutomaticUpgrade restarts a node with support for a newer format. The cluster must switch to that format a
+// day later.
 func TestAutomaticUpgrade(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
@@ -25,16 +26,17 @@ func TestAutomaticUpgrade(t *testing.T) {
 		c.start("n1")
 		<-time.After(autoUpgradeDelay - time.Minute)
 		if now := c.nodes["n1"].Cluster().Format; now != oldFormat {
-			t.Errorf("the cluster uses format %d within the day", now)
+			t.Errorf("the cluster uses format %d within the rollback window, want %d", now, oldFormat)
 		}
 		<-time.After(2 * time.Minute)
 		if now := c.nodes["n1"].Cluster().Format; now != newFormat {
-			t.Errorf("the cluster uses format %d after a day", now)
+			t.Errorf("the cluster uses format %d after the rollback window, want %d", now, newFormat)
 		}
 	})
 }
 
-// TestUpgradeByCommand has a cluster use a newer format as soon as all nodes know it, and not before.
+// TestUpgradeByCommand checks that a requested upgrade succeeds once all nodes support the format, and fails before
+// then.
 func TestUpgradeByCommand(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
@@ -44,13 +46,16 @@ func TestUpgradeByCommand(t *testing.T) {
 		for _, name := range []string{"n1", "n2", "n3"} {
 			c.waitForLeader(0)
 			if _, err := c.waitForLeader(0).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: newFormat}); err == nil {
-				t.Errorf("the cluster was upgraded before %s", name)
+				t.Errorf("the upgrade succeeded before %s was restarted, want an error", name)
 			}
 			c.stop(name)
 			c.start(name)
 		}
 		eventually(t, "all nodes use the newer format", func() bool {
-			_, err := c.otherNode(c.waitForLeader(0)).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Upgrade, Format: newFormat})
+			_, err := c.otherNode(c.waitForLeader(0)).Change(t.Context(), clusterconfig.Change{
+				Op:     clusterconfig.Upgrade,
+				Format: newFormat,
+			})
 			for _, n := range c.nodes {
 				if n.Cluster().Format != newFormat {
 					return false
@@ -61,12 +66,12 @@ func TestUpgradeByCommand(t *testing.T) {
 	})
 }
 
-// TestRollbackWindow restarts nodes, one after the other, while the day runs: it goes on. When one is back at the old
-// version it ends, and begins anew when that node has the new one again.
+// TestRollbackWindow checks that the window continues through a rolling restart. A rollback of one node must cancel
+// the window, and upgrading that node again must start a new one.
 func TestRollbackWindow(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		var nodes [3]*rollbackWindow // nil: it is down
-		began := time.Now()
+		var nodes [3]*rollbackWindow // An element is nil while its node is down.
+		start := time.Now()
 		pass := func(d time.Duration) {
 			for end := time.Now().Add(d); time.Now().Before(end); <-time.After(peerPollInterval) {
 				for i, n := range nodes {
@@ -86,7 +91,7 @@ func TestRollbackWindow(t *testing.T) {
 			t.Helper()
 			for i, n := range nodes {
 				if off := n.deadline().Sub(want).Abs(); off > time.Second {
-					t.Errorf("node %d: the way back ends after %v, want %v", i, n.deadline().Sub(began), want.Sub(began))
+					t.Errorf("node %d: the rollback window ends after %v, want %v", i, n.deadline().Sub(start), want.Sub(start))
 				}
 			}
 		}
@@ -113,7 +118,8 @@ func TestRollbackWindow(t *testing.T) {
 	})
 }
 
-// statusesSeenBy is what a node hears from the others.
+// statusesSeenBy returns the statuses that the node at index to receives from the other nodes, and whether any node
+// is down.
 func statusesSeenBy(nodes []*rollbackWindow, to int) (others []shardrpc.Status, silent bool) {
 	for i, n := range nodes {
 		switch {

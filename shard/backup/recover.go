@@ -83,7 +83,8 @@ func Recover(dirs []string) (*Recovery, error) {
 			return nil, err
 		}
 		all = append(all, s)
-		if first := slices.IndexFunc(all, func(o *offlineNode) bool { return o.Incarnation == s.Incarnation }); first < len(all)-1 {
+		first := slices.IndexFunc(all, func(o *offlineNode) bool { return o.Incarnation == s.Incarnation })
+		if first < len(all)-1 {
 			return nil, fmt.Errorf("%s and %s both belong to node %s: specify only one of them",
 				all[first].dir, dir, s.NodeID)
 		}

@@ -6,7 +6,7 @@ import (
 	"stockade/raftfsm"
 )
 
-// What to do follows from what the shards have.
+// TestChooseRestorePlan checks the plan for each combination of shard states.
 func TestChooseRestorePlan(t *testing.T) {
 	empty, full := raftfsm.RestoreState{Empty: true}, raftfsm.RestoreState{}
 	closed, loaded := raftfsm.RestoreState{Empty: true, Number: 1}, raftfsm.RestoreState{Number: 1, Loaded: true}
@@ -14,17 +14,17 @@ func TestChooseRestorePlan(t *testing.T) {
 		states []raftfsm.RestoreState
 		want   restorePlan
 	}{
-		"a new cluster":                {[]raftfsm.RestoreState{empty, empty}, planLoad},
-		"it failed while it closed":    {[]raftfsm.RestoreState{closed, empty}, planLoad},
-		"it failed while it loaded":    {[]raftfsm.RestoreState{loaded, closed}, planLoad},
-		"it failed before it opened":   {[]raftfsm.RestoreState{loaded, loaded}, planLoad},
-		"it failed while it opened":    {[]raftfsm.RestoreState{full, loaded}, planFinishOpening},
-		"it opened one that is empty":  {[]raftfsm.RestoreState{empty, loaded}, planLoad},
-		"somebody sells":               {[]raftfsm.RestoreState{full, empty}, planReject},
-		"somebody sold while it began": {[]raftfsm.RestoreState{closed, full}, planReject},
+		"a new cluster":                       {[]raftfsm.RestoreState{empty, empty}, planLoad},
+		"failed while closing":                {[]raftfsm.RestoreState{closed, empty}, planLoad},
+		"failed while loading":                {[]raftfsm.RestoreState{loaded, closed}, planLoad},
+		"failed before opening":               {[]raftfsm.RestoreState{loaded, loaded}, planLoad},
+		"failed while opening":                {[]raftfsm.RestoreState{full, loaded}, planFinishOpening},
+		"failed after opening an empty shard": {[]raftfsm.RestoreState{empty, loaded}, planLoad},
+		"a shard has data":                    {[]raftfsm.RestoreState{full, empty}, planReject},
+		"a shard got data during the closing": {[]raftfsm.RestoreState{closed, full}, planReject},
 	} {
 		if got := chooseRestorePlan(tt.states); got != tt.want {
-			t.Errorf("%s: %d, want %d", name, got, tt.want)
+			t.Errorf("%s: chooseRestorePlan = %d, want %d", name, got, tt.want)
 		}
 	}
 }

@@ -13,19 +13,19 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// Who waits for a barrier shares it with everyone who came before it began.
+// TestBarriersAreShared checks that concurrent callers of Barrier share log entries.
 func TestBarriersAreShared(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		leader, _ := waitForLeader(t, startReplicas(t, "a", "b"))
 		release := stallDisk(leader)
 		defer release()
-		leader.Raft.Barrier(0) // under way when the others come
+		leader.Raft.Barrier(0) // This barrier is in flight when the callers arrive.
 		before := leader.Raft.LastIndex()
 		var waiters sync.WaitGroup
 		for range 1000 {
 			waiters.Go(func() {
 				if err := leader.Barrier(context.Background()); err != nil {
-					t.Errorf("barrier: %v", err)
+					t.Errorf("Barrier returned %v, want no error", err)
 				}
 			})
 		}
@@ -33,7 +33,7 @@ func TestBarriersAreShared(t *testing.T) {
 		release()
 		waiters.Wait()
 		if n := leader.Raft.LastIndex() - before; n > 3 {
-			t.Errorf("1,000 waiters took %d entries", n)
+			t.Errorf("1,000 callers used %d log entries, want at most 3", n)
 		}
 	})
 }
@@ -47,17 +47,17 @@ func TestBarrierEndsWithItsContext(t *testing.T) {
 		defer cancel()
 		began := time.Now()
 		if err := leader.Barrier(ctx); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != time.Second {
-			t.Errorf("%v after %v", err, time.Since(began))
+			t.Errorf("Barrier returned %v after %v, want DeadlineExceeded after 1s", err, time.Since(began))
 		}
 	})
 }
 
-// A replica that does not lead can't give a barrier.
+// TestBarrierOfAFollower checks that Barrier fails on a follower.
 func TestBarrierOfAFollower(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		_, follower := waitForLeader(t, startReplicas(t, "a", "b"))
 		if err := follower.Barrier(context.Background()); !errors.Is(err, raft.ErrNotLeader) {
-			t.Errorf("a follower gave a barrier: %v", err)
+			t.Errorf("Barrier on a follower returned %v, want ErrNotLeader", err)
 		}
 	})
 }

@@ -9,8 +9,8 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// TestTermsAfterAFullStop: nobody leads again in a term of a history that may have been lost, and a failover
-// needs no further attempt.
+// TestTermsAfterAFullStop checks that a cold start skips all terms that may have been used before, and that a
+// normal failover is not delayed.
 func TestTermsAfterAFullStop(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var c coldStart
@@ -24,16 +24,16 @@ func TestTermsAfterAFullStop(t *testing.T) {
 		}
 		for _, step := range []struct{ term, want uint64 }{{7, 1000}, {7, 1000}, {1001, 0}, {1002, 0}} {
 			if got := ask(step.term); got != step.want {
-				t.Errorf("in term %d others are said to be in %d, want %d", step.term, got, step.want)
+				t.Errorf("a vote request in term %d was raised to term %d, want %d", step.term, got, step.want)
 			}
 		}
 		c.recordLeaderContact()
 		if got := ask(8); got != 0 {
-			t.Errorf("after a leader has died the term is %d", got)
+			t.Errorf("a vote request in a normal failover was raised to term %d, want it to be sent", got)
 		}
 		<-time.After(coldStartAfter)
 		if got := ask(8); got == 0 {
-			t.Error("others may have been led for a minute")
+			t.Error("a vote request after a minute without a leader was sent, want its term to be raised")
 		}
 	})
 }

@@ -29,7 +29,7 @@ import (
 
 var testClusterID = strings.Repeat("a1", 16)
 
-// testLogger writes to the test's log, if the test is verbose.
+// testLogger returns a logger that writes to standard error in verbose tests, and otherwise discards its output.
 func testLogger() *slog.Logger {
 	if !testing.Verbose() {
 		return slog.New(slog.DiscardHandler)
@@ -44,17 +44,17 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// eventually polls until f is true. In virtual time the pauses cost nothing.
+// eventually polls until f returns true, and fails the test after 30 seconds. In virtual time, the waiting is free.
 func eventually(t testing.TB, what string, f func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); !f(); <-time.After(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("not within 30 s: %s", what)
+			t.Fatalf("timed out after 30s waiting until %s", what)
 		}
 	}
 }
 
-// openNet connects a node that has nothing but Raft's messages. Its server's name is its address.
+// openNet starts a network endpoint that carries only Raft messages. name is both its server ID and its address.
 func openNet(t *testing.T, n *memnet.Network, name string) *raftnet.Net {
 	t.Helper()
 	l, err := n.Host(name).Listen(name)
@@ -83,12 +83,18 @@ func openNet(t *testing.T, n *memnet.Network, name string) *raftnet.Net {
 		e.Close()
 		done.Wait()
 	})
-	return raftnet.New(e, raftnet.Config{Self: raft.ServerID(name), Shards: 1, Timeout: 10 * time.Second, HeartbeatDelay: 50 * time.Millisecond, Log: testLogger()})
+	return raftnet.New(e, raftnet.Config{
+		Self:           raft.ServerID(name),
+		Shards:         1,
+		Timeout:        10 * time.Second,
+		HeartbeatDelay: 50 * time.Millisecond,
+		Log:            testLogger(),
+	})
 }
 
 func newestFormat() format.Version { return format.Newest }
 
-// testReplica is a replica on a node that has no other. It keeps a record and no stock.
+// testReplica is a standalone replica whose state machine stores only a raftfsm.Record.
 type testReplica struct {
 	*Group
 	fsm   *raftfsm.FSM
@@ -96,7 +102,7 @@ type testReplica struct {
 	fatal chan error
 }
 
-// startReplicas starts the replicas of a new group, until the test ends.
+// startReplicas starts the replicas of a new group, and stops them when the test ends.
 func startReplicas(t *testing.T, names ...string) (all []*testReplica) {
 	t.Helper()
 	n := memnet.New()
@@ -109,17 +115,38 @@ func startReplicas(t *testing.T, names ...string) (all []*testReplica) {
 			}
 		}
 		dir := t.TempDir()
-		log, err := wal.Open(wal.Config{Dir: filepath.Join(dir, "journal"), Shards: 1, SegmentSize: 1 << 20, Recent: 64, Deadline: time.Hour, Files: s.disk, Fatal: fail})
+		log, err := wal.Open(wal.Config{
+			Dir:         filepath.Join(dir, "journal"),
+			Shards:      1,
+			SegmentSize: 1 << 20,
+			Recent:      64,
+			Deadline:    time.Hour,
+			Files:       s.disk,
+			Fatal:       fail,
+		})
 		must(t, err)
 		t.Cleanup(func() { _ = log.Close() })
 		s.fsm, err = raftfsm.NewFSM(raftfsm.FSMConfig{
-			ClusterID: testClusterID, Allocator: ledger.Config{Shards: 1, Retention: allocator.DefaultRetention, ExpiryPerStamp: 1024},
-			Format: newestFormat, Newest: format.Newest, Clock: raftfsm.NewLogClock(simtime.Clock{}), Metrics: raftfsm.NewMetrics(nil, 0), Fatal: fail,
+			ClusterID: testClusterID,
+			Allocator: ledger.Config{Shards: 1, Retention: allocator.DefaultRetention, ExpiryPerStamp: 1024},
+			Format:    newestFormat,
+			Newest:    format.Newest,
+			Clock:     raftfsm.NewLogClock(simtime.Clock{}),
+			Metrics:   raftfsm.NewMetrics(nil, 0),
+			Fatal:     fail,
 		})
 		must(t, err)
 		s.Group, err = Open(Config{
-			Self: raft.ServerID(name), Dir: filepath.Join(dir, "replica"), Journal: log, Net: openNet(t, n, name), Raft: testConfig(),
-			Before: func(context.Context) []shardrpc.Status { return nil }, Wall: time.Now, Metrics: NewMetrics(nil), Fatal: fail, Log: testLogger(),
+			Self:    raft.ServerID(name),
+			Dir:     filepath.Join(dir, "replica"),
+			Journal: log,
+			Net:     openNet(t, n, name),
+			Raft:    testConfig(),
+			Before:  func(context.Context) []shardrpc.Status { return nil },
+			Wall:    time.Now,
+			Metrics: NewMetrics(nil),
+			Fatal:   fail,
+			Log:     testLogger(),
 		})
 		must(t, err)
 		must(t, s.Bootstrap(names))
@@ -132,7 +159,7 @@ func startReplicas(t *testing.T, names ...string) (all []*testReplica) {
 		running.Go(func() { s.Run(ctx) })
 		t.Cleanup(func() {
 			cancel()
-			s.Stop(context.Background()) // a barrier that is left behind never ends
+			s.Stop(context.Background()) // Shutdown would leave a pending barrier blocked.
 			s.Shutdown()
 			running.Wait()
 		})
@@ -142,12 +169,15 @@ func startReplicas(t *testing.T, names ...string) (all []*testReplica) {
 
 func testConfig() raft.Config {
 	conf := raft.DefaultConfig()
-	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = 500*time.Millisecond, 500*time.Millisecond, 500*time.Millisecond
+	conf.HeartbeatTimeout = 500 * time.Millisecond
+	conf.ElectionTimeout = 500 * time.Millisecond
+	conf.LeaderLeaseTimeout = 500 * time.Millisecond
 	conf.NoLegacyTelemetry = true
 	return *conf
 }
 
-// waitForLeader waits until a server leads and has applied what was before, and gives another one too.
+// waitForLeader waits until a replica leads and has applied all earlier entries. It also returns one other replica,
+// if there is any.
 func waitForLeader(t *testing.T, all []*testReplica) (leader, other *testReplica) {
 	t.Helper()
 	eventually(t, "there is a leader", func() bool {
@@ -163,7 +193,7 @@ func waitForLeader(t *testing.T, all []*testReplica) (leader, other *testReplica
 	return leader, other
 }
 
-// commitNextRecord has the group agree on the next record.
+// commitNextRecord commits a record with the next revision, and returns that revision.
 func commitNextRecord(t *testing.T, leader *testReplica) (revision uint64) {
 	t.Helper()
 	revision = leader.fsm.Record().Revision + 1
@@ -171,7 +201,7 @@ func commitNextRecord(t *testing.T, leader *testReplica) (revision uint64) {
 	return revision
 }
 
-// stallDisk has a server's disk not answer until the returned function is called.
+// stallDisk blocks a replica's disk until release is called.
 func stallDisk(s *testReplica) (release func()) {
 	s.disk.Stall(true)
 	return sync.OnceFunc(func() { s.disk.Stall(false) })

@@ -38,7 +38,8 @@ func (g *Group) Had() map[string]shardrpc.Position { return g.transport.filter.p
 // this replica was the leader at some time during the call.
 func (g *Group) Barrier(ctx context.Context) error { return g.barriers.wait(ctx) }
 
-// Servers returns the members of the group, and the log index of that Raft configuration.
+// Servers returns the members of the group, and the log index that Raft reports for that configuration.
+// In hashicorp/raft v1.8.0, GetConfiguration does not fill in the index, so it is always 0.
 func (g *Group) Servers() (all []placement.Server, index uint64) {
 	future := g.Raft.GetConfiguration()
 	for _, s := range future.Configuration().Servers {
@@ -71,8 +72,8 @@ func (g *Group) KeepsUp(server string) bool {
 	return time.Since(respondedAt) < responsiveWindow && matched+maxCaughtUpLag >= g.Raft.LastIndex()
 }
 
-// ChangeMembership adds, promotes or removes a server. It fails if the current Raft configuration is not the one at
-// the given log index. It stops waiting when ctx ends.
+// ChangeMembership adds, promotes or removes a server. Unless index is 0, it fails if the current Raft configuration
+// is not the one at that log index. It stops waiting when ctx ends.
 func (g *Group) Change(ctx context.Context, action placement.Action, server string, index uint64) error {
 	id, address := raft.ServerID(server), raft.ServerAddress(server)
 	return awaitFuture(ctx, func() raft.Future {

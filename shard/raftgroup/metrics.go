@@ -11,12 +11,12 @@ import (
 
 // Metrics holds the Prometheus metrics that all Raft groups of a node share.
 type Metrics struct {
-	elections     *prometheus.CounterVec // by shard
-	snapshots     *prometheus.CounterVec // by shard
-	snapshotBytes *prometheus.GaugeVec   // by shard
-	snapshotTime  *prometheus.GaugeVec   // by shard
-	snapshotsSent *prometheus.CounterVec // by shard, peer
-	alarms        *prometheus.CounterVec // by shard, peer, why
+	elections     *prometheus.CounterVec // Labeled by shard.
+	snapshots     *prometheus.CounterVec // Labeled by shard.
+	snapshotBytes *prometheus.GaugeVec   // Labeled by shard.
+	snapshotTime  *prometheus.GaugeVec   // Labeled by shard.
+	snapshotsSent *prometheus.CounterVec // Labeled by shard and peer.
+	alarms        *prometheus.CounterVec // Labeled by shard, peer and why.
 }
 
 // NewMetrics creates the metrics and registers them with r, which may be nil.

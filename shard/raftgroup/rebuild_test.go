@@ -5,16 +5,15 @@ import (
 	"testing"
 )
 
-// A replica that is being rebuilt must not stand for election: with another one
-// that lacks the same entries it would be a majority, and what only the third
-// has, acknowledged as it is, would be overwritten. (Tried with three real nodes:
-// 3,000 acknowledged entries were gone.)
+// TestHalfRebuiltReplicaDoesNotStandForElection checks that a rebuilding replica requests no votes. Together with
+// another replica that lacks the same entries, it would form a quorum and overwrite acknowledged entries that only
+// the third replica has. An experiment with three real nodes lost 3,000 entries that way.
 func TestHalfRebuiltReplicaDoesNotStandForElection(t *testing.T) {
 	rebuilt := &transport{filter: &rpcFilter{votes: new(voteFilter)}}
 	if err := rebuilt.RequestVote("", "", nil, nil); !errors.Is(err, errVotesWithheld) {
-		t.Errorf("it asks for votes: %v", err)
+		t.Errorf("RequestVote returned %v, want errVotesWithheld", err)
 	}
 	if err := rebuilt.RequestPreVote("", "", nil, nil); !errors.Is(err, errVotesWithheld) {
-		t.Errorf("it asks whether it would be elected: %v", err)
+		t.Errorf("RequestPreVote returned %v, want errVotesWithheld", err)
 	}
 }

@@ -20,7 +20,7 @@ import (
 //   - A follower installs every snapshot that it receives, even if it has newer entries. See isRedundantSnapshot.
 //   - A replica that is being rebuilt would vote like any other. See rebuild.go.
 //   - A leader may have entries that are not on its disk yet. After losing leadership, it must not acknowledge them
-//     to the next leader before they are durable. See rpcFilter.Settle.
+//     to the next leader before they are durable. See WaitSynced.
 //   - An entry of an unknown type or an invalid configuration causes a panic. See checkEntries.
 //
 // The workarounds are on the receiving side, so they do not depend on the sender's version.

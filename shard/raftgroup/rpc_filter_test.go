@@ -15,10 +15,10 @@ import (
 	"stockade/raftfsm"
 )
 
-// fakeLogState is the history of a replica that is none.
+// fakeLogState is a logState with fixed values.
 type fakeLogState struct {
-	term, applied, first uint64 // the term, and what applied and first give
-	contained            uint64 // the only entry that is included
+	term, applied, first uint64
+	contained            uint64 // The only index for which containsEntry returns true.
 }
 
 func (p fakeLogState) currentTerm() uint64  { return p.term }
@@ -31,17 +31,16 @@ func (p fakeLogState) containsEntry(index, _ uint64) bool {
 func (p fakeLogState) failIfEntryConflicts(uint64, uint64) bool { return false }
 func (p fakeLogState) failIfTermsDiverge(raftfsm.Terms) bool    { return false }
 
-// Hazard: Raft's follower commits all it has up to the leader's commit index. A leader
-// that comes back has entries at its end that nobody else has; its successor may tell
-// it what is committed by now in a request that ends before them. Ours hears of no more
-// than the request shows.
+// TestOnlySharedEntriesAreCommitted covers the hazard that Raft's follower commits all its entries up to the
+// leader's commit index. A former leader may have uncommitted entries at the end of its log, and may receive a
+// request that ends before them. The filter must limit the commit index to the end of the request.
 func TestOnlySharedEntriesAreCommitted(t *testing.T) {
 	tests := map[string]struct {
 		past logState
 		want []string
 	}{
-		"with a gate": {fakeLogState{term: 1}, []string{"shared"}},
-		// If this one fails, the library's follower stops where the request does.
+		"with the filter": {fakeLogState{term: 1}, []string{"shared"}},
+		// If this case fails, the library has fixed the problem.
 		"without": {nil, []string{"shared", "of nobody else"}},
 	}
 	for name, tt := range tests {
@@ -54,7 +53,7 @@ func TestOnlySharedEntriesAreCommitted(t *testing.T) {
 				req := appendRequest(2, 3)
 				var resp raft.AppendEntriesResponse
 				if err := from.AppendEntries("b.00000000", "b.00000000", req, &resp); err != nil || !resp.Success {
-					t.Fatal(err, resp)
+					t.Fatalf("AppendEntries returned %+v and error %v, want success", resp, err)
 				}
 				synctest.Wait()
 				var got []string
@@ -69,7 +68,7 @@ func TestOnlySharedEntriesAreCommitted(t *testing.T) {
 	}
 }
 
-// appendRequest is one of a, which leads in term 2, without entries.
+// appendRequest returns a request without entries from server a, the leader of term 2.
 func appendRequest(previous, commit uint64) *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte("a.00000000"), Addr: []byte("a.00000000")},
@@ -77,8 +76,7 @@ func appendRequest(previous, commit uint64) *raft.AppendEntriesRequest {
 	}
 }
 
-// openOldLeader opens a replica that led in term 1: entry 2 has reached the others,
-// entry 3 has not.
+// openOldLeader starts a replica that was the leader of term 1. It replicated entry 2, but not entry 3.
 func openOldLeader(t *testing.T, trans raft.Transport, fsm raft.FSM) *raft.Raft {
 	t.Helper()
 	store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
@@ -105,64 +103,64 @@ func threeServers() (c raft.Configuration) {
 	return c
 }
 
-// Hazard: a replica whose log begins behind its snapshot, with an entry that was never
-// committed, refuses a leader whose log ends where the snapshot does: Raft looks for the
-// snapshot's last entry in the log. Ours is not asked for it.
+// TestAppendAfterSnapshotSkipsLogCheck covers a replica whose log starts right after its snapshot, with an
+// uncommitted entry. Raft looks for the snapshot's last entry in the log, and therefore rejects a request that
+// follows that entry. The filter must make Raft skip the check.
 func TestAppendAfterSnapshotSkipsLogCheck(t *testing.T) {
-	for _, remedy := range []bool{true, false} {
-		t.Run(fmt.Sprintf("with the remedy: %v", remedy), func(t *testing.T) {
-			simtime.Test(t, func(t *testing.T) { appendAfterSnapshot(t, remedy) })
+	for _, withFilter := range []bool{true, false} {
+		t.Run(fmt.Sprintf("with the remedy: %v", withFilter), func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) { appendAfterSnapshot(t, withFilter) })
 		})
 	}
 }
 
-func appendAfterSnapshot(t *testing.T, remedy bool) {
+func appendAfterSnapshot(t *testing.T, withFilter bool) {
 	var p logState
-	if remedy {
+	if withFilter {
 		p = fakeLogState{term: 1, applied: 2, first: 3}
 	}
 	from, trans := newTransportPair(t, p)
 	store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 	sink, err := snapshots.Create(1, 2, 1, threeServers(), 1, trans)
 	must(t, err)
-	_, err = sink.Write([]byte{0x90}) // no entries, as the test's state machine writes them
+	_, err = sink.Write([]byte{0x90}) // This is an empty list in raft.MockFSM's encoding.
 	must(t, err)
 	must(t, sink.Close())
 	must(t, store.StoreLog(&raft.Log{Index: 3, Term: 1, Data: []byte("of nobody else")}))
 	old, err := raft.NewRaft(oldLeaderConfig(t), &raft.MockFSM{}, store, store, snapshots, trans)
 	must(t, err)
 	defer func() { must(t, old.Shutdown().Error()) }()
-	for range 2 { // the answer to the first one was lost
+	for range 2 { // The second request is a retry after a lost response.
 		req := appendRequest(2, 2)
 		req.Entries = []*raft.Log{{Index: 3, Term: 2, Data: []byte("the leader's")}}
 		var resp raft.AppendEntriesResponse
 		must(t, from.AppendEntries("b.00000000", "b.00000000", req, &resp))
-		if resp.Success != remedy {
-			t.Errorf("agreed: %v", resp.Success)
+		if resp.Success != withFilter {
+			t.Errorf("AppendEntries returned Success %v, want %v", resp.Success, withFilter)
 		}
 		var l raft.Log
 		must(t, store.GetLog(3, &l))
-		if replaced := string(l.Data) == "the leader's"; replaced != remedy {
-			t.Errorf("entry 3 is %q", l.Data)
+		if replaced := string(l.Data) == "the leader's"; replaced != withFilter {
+			t.Errorf("entry 3 is %q, want it to be replaced only with the filter", l.Data)
 		}
 	}
 }
 
-// TestSkipApplied looks at what is left of requests.
+// TestSkipApplied checks which entries of a request reach Raft.
 func TestSkipApplied(t *testing.T) {
 	tests := map[string]struct {
 		past     fakeLogState
-		previous uint64 // the two entries after it come with the request
-		left     uint64 // the one before what Raft gets
+		previous uint64 // The request has the two entries after this index.
+		left     uint64 // The expected PrevLogEntry after filtering.
 		entries  []uint64
 	}{
-		"the log has it":                    {fakeLogState{applied: 9, first: 5}, 7, 7, []uint64{8, 9}},
-		"it is not applied":                 {fakeLogState{applied: 9}, 10, 10, []uint64{11, 12}},
-		"all of it is applied":              {fakeLogState{applied: 9}, 7, 0, nil},
-		"some of it is":                     {fakeLogState{applied: 9}, 8, 0, []uint64{10}},
-		"none but what is before it":        {fakeLogState{applied: 9, first: 10}, 9, 0, []uint64{10, 11}},
-		"it begins with the first of all":   {fakeLogState{applied: 9}, 0, 0, []uint64{1, 2}},
-		"what is applied is in the log too": {fakeLogState{applied: 12, first: 10}, 9, 0, nil},
+		"the previous entry is in the log":        {fakeLogState{applied: 9, first: 5}, 7, 7, []uint64{8, 9}},
+		"the previous entry is not applied":       {fakeLogState{applied: 9}, 10, 10, []uint64{11, 12}},
+		"all entries are applied":                 {fakeLogState{applied: 9}, 7, 0, nil},
+		"one entry is applied":                    {fakeLogState{applied: 9}, 8, 0, []uint64{10}},
+		"only the previous entry is applied":      {fakeLogState{applied: 9, first: 10}, 9, 0, []uint64{10, 11}},
+		"the request starts at index 1":           {fakeLogState{applied: 9}, 0, 0, []uint64{1, 2}},
+		"the applied entries are also in the log": {fakeLogState{applied: 12, first: 10}, 9, 0, nil},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -175,30 +173,32 @@ func TestSkipApplied(t *testing.T) {
 				entries = append(entries, l.Index)
 			}
 			if req.PrevLogEntry != tt.left || !slices.Equal(entries, tt.entries) {
-				t.Errorf("entries %v after %d", entries, req.PrevLogEntry)
+				t.Errorf("the request has entries %v after index %d, want %v after %d",
+					entries, req.PrevLogEntry, tt.entries, tt.left)
 			}
 			if want := tt.previous + 2; req.LeaderCommitIndex != want {
-				t.Errorf("committed are %d, want %d", req.LeaderCommitIndex, want)
+				t.Errorf("the commit index is %d, want %d", req.LeaderCommitIndex, want)
 			}
 		})
 	}
 }
 
-// A replica that is being rebuilt goes by what the leader has committed, not by what a
-// request shows of it: it may have had all of that once.
+// TestRebuildUsesLeadersFullCommitIndex checks that a rebuilding replica waits for the leader's real commit index,
+// and not for the limited one that Raft sees. The replica may have acknowledged all those entries before it lost
+// them.
 func TestRebuildUsesLeadersFullCommitIndex(t *testing.T) {
 	g := &rpcFilter{votes: new(voteFilter), state: fakeLogState{term: 1}, log: testLogger()}
 	req := appendRequest(2, 200)
 	if !g.Check(&raft.RPC{Command: req}) || req.LeaderCommitIndex != 2 {
-		t.Errorf("Raft hears of %d committed entries", req.LeaderCommitIndex)
+		t.Errorf("Raft receives commit index %d, want the request to pass with 2", req.LeaderCommitIndex)
 	}
 	if term, commit := g.votes.leaderCommit(); term != 2 || commit != 200 || g.committed.Load() != 200 {
-		t.Errorf("the leader of term %d has committed %d entries", term, commit)
+		t.Errorf("the filter recorded term %d and commit index %d, want 2 and 200", term, commit)
 	}
 }
 
-// A snapshot is read to its end when it is declined, and left to Raft when it is of an older
-// term.
+// TestFilterDiscardsRedundantSnapshots checks that the filter reads a redundant snapshot to its end and
+// acknowledges it. A snapshot from an older term must be left to Raft.
 func TestFilterDiscardsRedundantSnapshots(t *testing.T) {
 	tests := map[string]struct {
 		term     uint64
@@ -210,52 +210,54 @@ func TestFilterDiscardsRedundantSnapshots(t *testing.T) {
 			content, answer := strings.NewReader(strings.Repeat("x", 1<<20)), make(chan raft.RPCResponse, 1)
 			rpc := raft.RPC{Command: &raft.InstallSnapshotRequest{Term: tt.term, LastLogIndex: 7}, Reader: content, RespChan: answer}
 			if passed := g.Check(&rpc); passed != !tt.declined {
-				t.Fatalf("passed: %v", passed)
+				t.Fatalf("Check returned %v, want %v", passed, !tt.declined)
 			}
 			if !tt.declined {
 				return
 			}
 			got := <-answer
 			if resp := got.Response.(*raft.InstallSnapshotResponse); !resp.Success || resp.Term != tt.term || content.Len() > 0 {
-				t.Errorf("answered %+v, %d bytes are left", resp, content.Len())
+				t.Errorf("the response is %+v with %d bytes unread, want success in term %d with none",
+					resp, content.Len(), tt.term)
 			}
 		})
 	}
 }
 
-// TestLogTracker looks at what a real one tells its gate and its guard.
+// TestLogTracker checks the logTracker of a running replica.
 func TestLogTracker(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		s, _ := waitForLeader(t, startReplicas(t, "a"))
 		commitNextRecord(t, s)
 		h, last, term := s.logTracker, s.Raft.LastIndex(), s.Raft.CurrentTerm()
 		if _, commit := h.protectedIndexes(); h.currentTerm() != term || h.appliedIndex() != last || commit != last || h.firstIndex() != 1 {
-			t.Errorf("term %d, applied %d, committed %d, first %d; the log ends with %d", h.currentTerm(), h.appliedIndex(), commit, h.firstIndex(), last)
+			t.Errorf("got term %d, applied %d, commit %d and first %d, want %d, %d, %[6]d and 1",
+				h.currentTerm(), h.appliedIndex(), commit, h.firstIndex(), term, last)
 		}
-		// Written, and not known to be committed.
+		// Append an entry that is not known to be committed.
 		_ = s.store.StoreLog(&raft.Log{Index: last + 1, Term: term, Type: raft.LogNoop})
 		for _, tt := range []struct {
 			index, term uint64
 			want        bool
 		}{{last, term, true}, {1, term, true}, {last + 1, term, true}, {last + 1, term + 1, false}, {last + 2, term, false}} {
 			if got := h.containsEntry(tt.index, tt.term); got != tt.want {
-				t.Errorf("entry %d of term %d: %v", tt.index, tt.term, got)
+				t.Errorf("containsEntry(%d, %d) = %v, want %v", tt.index, tt.term, got, tt.want)
 			}
 		}
 	})
 }
 
-// Hazard: Raft installs each snapshot it is sent, also one that was sent long ago: the
-// state goes back, and the log is emptied, acknowledged entries included.
+// TestLateSnapshotIsNotInstalled covers the hazard that Raft installs every snapshot, even a long-delayed one. That
+// would roll the state back and clear the log, including acknowledged entries.
 func TestLateSnapshotIsNotInstalled(t *testing.T) {
-	for _, remedy := range []bool{true, false} {
-		t.Run(fmt.Sprintf("with the remedy: %v", remedy), func(t *testing.T) {
-			simtime.Test(t, func(t *testing.T) { sendLateSnapshot(t, remedy) })
+	for _, withFilter := range []bool{true, false} {
+		t.Run(fmt.Sprintf("with the remedy: %v", withFilter), func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) { sendLateSnapshot(t, withFilter) })
 		})
 	}
 }
 
-func sendLateSnapshot(t *testing.T, remedy bool) {
+func sendLateSnapshot(t *testing.T, withFilter bool) {
 	leader, follower := waitForLeader(t, startReplicas(t, "a", "b"))
 	commitNextRecord(t, leader)
 	req, data := takeSnapshot(t, leader)
@@ -264,34 +266,35 @@ func sendLateSnapshot(t *testing.T, remedy bool) {
 	first, last := logBounds(follower.store)
 
 	var resp raft.InstallSnapshotResponse
-	if remedy {
+	if withFilter {
 		id := follower.cfg.Self
 		must(t, leader.transport.InstallSnapshot(id, raft.ServerAddress(id), req, &resp, bytes.NewReader(data)))
 		if gotFirst, gotLast := logBounds(follower.store); gotFirst != first || gotLast != last || !resp.Success {
-			t.Errorf("the log has entries %d to %d, and had %d to %d; agreed: %v", gotFirst, gotLast, first, last, resp.Success)
+			t.Errorf("the log has entries %d to %d (success: %v), want %d to %d and success",
+				gotFirst, gotLast, resp.Success, first, last)
 		}
 		newest = commitNextRecord(t, leader)
-		eventually(t, "the follower goes on", func() bool { return follower.fsm.Record().Revision == newest })
+		eventually(t, "the follower applies new entries", func() bool { return follower.fsm.Record().Revision == newest })
 		return
 	}
 	follower.transport.filter.out <- raft.RPC{Command: req, Reader: bytes.NewReader(data), RespChan: make(chan raft.RPCResponse, 1)}
-	// Without the guard the log would be emptied. The state goes back before that.
+	// The write-ahead log does not delete the entries, but Raft has already rolled the state back by then.
 	if err := <-follower.fatal; !strings.Contains(err.Error(), "the snapshot does not include the applied entries") || !strings.Contains(err.Error(), "restart it") {
-		t.Error(err)
+		t.Errorf("the follower failed with %v, want an error about the outdated snapshot", err)
 	}
 	if follower.fsm.Record().Revision == newest {
-		t.Error("the state has not gone back: if the library has learned to look, the remedy may be let go")
+		t.Error("the state is current, want it to be rolled back; if Raft has fixed this, the filter's check may be unnecessary")
 	}
 }
 
-// logBounds are the first and the last index of a log.
+// logBounds returns the first and the last index of a log.
 func logBounds(s raft.LogStore) (first, last uint64) {
 	first, _ = s.FirstIndex()
 	last, _ = s.LastIndex()
 	return first, last
 }
 
-// takeSnapshot has a replica write one, and gives what it would send.
+// takeSnapshot takes a snapshot of a replica, and returns the request and data that would send it.
 func takeSnapshot(t *testing.T, s *testReplica) (*raft.InstallSnapshotRequest, []byte) {
 	t.Helper()
 	future := s.Raft.Snapshot()
@@ -309,8 +312,8 @@ func takeSnapshot(t *testing.T, s *testReplica) (*raft.InstallSnapshotRequest, [
 	}, data
 }
 
-// FuzzRPCFilter has a request with entries of some types pass the gate. None is committed
-// that the request does not show, and none is left of what is applied already.
+// FuzzRPCFilter passes requests with arbitrary entry types through the filter. The commit index must not exceed the
+// end of the request, and Raft must not be asked to check a compacted entry.
 func FuzzRPCFilter(f *testing.F) {
 	f.Add(uint64(3), uint64(9), []byte{0, 0}, uint64(4), uint64(4))
 	f.Add(uint64(3), uint64(9), []byte{0, 1}, uint64(9), uint64(0))
@@ -328,16 +331,16 @@ func FuzzRPCFilter(f *testing.F) {
 		shown := previous + uint64(len(types))
 		g := &rpcFilter{state: fakeLogState{term: 2, applied: applied, first: first}, log: testLogger(), votes: new(voteFilter)}
 		if passed := g.Check(&raft.RPC{Command: req, RespChan: make(chan raft.RPCResponse, 1)}); passed != good {
-			t.Fatalf("passed: %v", passed)
+			t.Fatalf("Check returned %v, want %v", passed, good)
 		}
 		if !good {
 			return
 		}
 		if req.LeaderCommitIndex > shown {
-			t.Errorf("%d are committed, and %d shown", req.LeaderCommitIndex, shown)
+			t.Errorf("the commit index is %d, want at most %d", req.LeaderCommitIndex, shown)
 		}
 		if req.PrevLogEntry > 0 && req.PrevLogEntry < first && req.PrevLogEntry <= applied {
-			t.Errorf("Raft is asked for entry %d, which is applied and not in the log", req.PrevLogEntry)
+			t.Errorf("Raft must check the compacted entry %d, want the filter to skip it", req.PrevLogEntry)
 		}
 	})
 }

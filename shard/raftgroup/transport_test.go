@@ -13,8 +13,8 @@ import (
 	"stockade/shard/transport/raftnet"
 )
 
-// newTransportPair are those of a, which can send, and of b, which has a gate with a past; nil: it has
-// no gate.
+// newTransportPair returns a sending transport for server a and a receiving transport for server b. The receiver
+// has an rpcFilter with the log state p, or no filter if p is nil.
 func newTransportPair(t *testing.T, p logState) (from, to *raftnet.Transport) {
 	t.Helper()
 	n := memnet.New()
@@ -25,7 +25,7 @@ func newTransportPair(t *testing.T, p logState) (from, to *raftnet.Transport) {
 	}
 	var done sync.WaitGroup
 	done.Go(to.Run)
-	synctest.Wait() // it lets requests in
+	synctest.Wait() // Wait until the receiver accepts requests.
 	t.Cleanup(func() {
 		must(t, from.Close())
 		must(t, to.Close())
@@ -34,8 +34,8 @@ func newTransportPair(t *testing.T, p logState) (from, to *raftnet.Transport) {
 	return from, to
 }
 
-// A follower that needs three snapshots within ten minutes is alarmed on, once a
-// minute, however many more there are.
+// TestRepeatedSnapshotInstallsRaiseAlarm checks that three snapshots within ten minutes raise an alarm, at most
+// once per minute.
 func TestRepeatedSnapshotInstallsRaiseAlarm(t *testing.T) {
 	f := newFollowerTracker()
 	began := time.Now()
@@ -43,46 +43,47 @@ func TestRepeatedSnapshotInstallsRaiseAlarm(t *testing.T) {
 		after time.Duration
 		want  bool
 	}{
-		{0, false}, {6 * time.Minute, false}, {11 * time.Minute, false}, // the first is too long ago
+		{0, false}, {6 * time.Minute, false}, {11 * time.Minute, false}, // The first is too long ago.
 		{12 * time.Minute, true}, {12*time.Minute + 59*time.Second, false}, {13 * time.Minute, true},
 		{time.Hour, false}, {61 * time.Minute, false}, {62 * time.Minute, true},
 	}
 	for _, s := range steps {
 		if got := f.recordSnapshotInstall("b", began.Add(s.after)); got != s.want {
-			t.Errorf("after %v: %v", s.after, got)
+			t.Errorf("recordSnapshotInstall after %v = %v, want %v", s.after, got, s.want)
 		}
 	}
 	if f.recordSnapshotInstall("c", began.Add(62*time.Minute)) {
-		t.Error("others' installs count")
+		t.Error("the first install of another follower raised an alarm, want separate counts")
 	}
 	if n := len(f.byID["b"].installs.recent); n > snapshotAlarmCount {
-		t.Errorf("it remembers %d installs", n)
+		t.Errorf("the detector keeps %d installs, want at most %d", n, snapshotAlarmCount)
 	}
 }
 
-// A follower's progress in an older term does not count.
+// TestProgressOfFollowers checks that an acknowledgment from a newer term replaces one from an older term, but not
+// the reverse.
 func TestProgressOfFollowers(t *testing.T) {
 	f := newFollowerTracker()
 	for _, a := range []ackPosition{{3, 10}, {3, 9}, {2, 50}, {4, 0}} {
 		f.recordAck("b", time.Now(), a)
 	}
 	if got, _ := f.progress("b"); got != 10 {
-		t.Errorf("got %d", got)
+		t.Errorf("progress = %d, want 10", got)
 	}
-	f.recordAck("b", time.Now(), ackPosition{4, 7}) // its log was cut by a new leader
+	f.recordAck("b", time.Now(), ackPosition{4, 7}) // A new leader has truncated the follower's log.
 	if got, _ := f.progress("b"); got != 7 {
-		t.Errorf("got %d", got)
+		t.Errorf("progress in the new term = %d, want 7", got)
 	}
 }
 
-// Raft's goroutines that replicate outlive the leadership. What they read of the log may be of
-// two histories, and is not sent.
+// TestNothingIsSentInAnotherTerm checks that requests from an ended term are not sent. Raft's replication
+// goroutines outlive leadership, and may read a mix of old and new entries.
 func TestNothingIsSentInAnotherTerm(t *testing.T) {
-	g := &transport{filter: &rpcFilter{state: fakeLogState{term: 3}}} // it could send nothing
+	g := &transport{filter: &rpcFilter{state: fakeLogState{term: 3}}} // This transport cannot send.
 	if err := g.AppendEntries("b", "b", &raft.AppendEntriesRequest{Term: 2}, nil); !errors.Is(err, errStaleTerm) {
-		t.Errorf("entries: %v", err)
+		t.Errorf("AppendEntries returned %v, want errStaleTerm", err)
 	}
 	if err := g.InstallSnapshot("b", "b", &raft.InstallSnapshotRequest{Term: 2}, nil, nil); !errors.Is(err, errStaleTerm) {
-		t.Errorf("a snapshot: %v", err)
+		t.Errorf("InstallSnapshot returned %v, want errStaleTerm", err)
 	}
 }

@@ -8,14 +8,13 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// Hazard: an interrupted transfer can wedge a group (issue 696). A transfer to
-// a node that does not answer shows how one looks: the leader refuses
-// everything until it is over.
+// TestLeadershipTransferIsDetected checks that the watchdog can see a transfer in progress, which it needs to
+// detect a stuck one (hashicorp/raft issue 696). The target's disk hangs, so that the transfer takes long enough.
 func TestLeadershipTransferIsDetected(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		leader, target := waitForLeader(t, startReplicas(t, "a", "b"))
 		if leader.isTransferringLeadership(context.Background()) {
-			t.Fatal("a transfer goes on before it began")
+			t.Fatal("isTransferringLeadership is true before any transfer, want false")
 		}
 		commitNextRecord(t, leader)
 		eventually(t, "the follower has everything", func() bool {
@@ -24,11 +23,11 @@ func TestLeadershipTransferIsDetected(t *testing.T) {
 		})
 		release := stallDisk(target)
 		defer release()
-		leader.Raft.Barrier(0) // the target has to write it before it can be elected
+		leader.Raft.Barrier(0) // The target must write this entry before it can be elected.
 		result := make(chan error, 1)
 		go func() { result <- leader.HandOver(context.Background(), "") }()
 		eventually(t, "the transfer is seen", func() bool { return leader.isTransferringLeadership(context.Background()) })
-		t.Log("the transfer ended:", <-result) // it timed out, or went through in the last moment
+		t.Log("the transfer ended:", <-result) // It may time out or succeed.
 	})
 }
 
@@ -46,12 +45,12 @@ func TestTransferTimer(t *testing.T) {
 	}
 	for _, s := range steps {
 		if got := w.isOverdue(now.Add(s.after), s.transferring); got != s.want {
-			t.Errorf("after %v: %v", s.after, got)
+			t.Errorf("isOverdue after %v = %v, want %v", s.after, got, s.want)
 		}
 	}
 }
 
-// Hazard: a follower can be wedged while its heartbeats are fine (issue 612).
+// TestStuckFollowerIsNoticed covers a follower that accepts heartbeats but no entries (hashicorp/raft issue 612).
 func TestStuckFollowerIsNoticed(t *testing.T) {
 	began := time.Now()
 	steps := []struct {
@@ -61,20 +60,20 @@ func TestStuckFollowerIsNoticed(t *testing.T) {
 	}{
 		{0, followerState{lag: 5, matched: 7, responsive: true}, false},
 		{9 * time.Second, followerState{lag: 9, matched: 7, responsive: true}, false},
-		{10 * time.Second, followerState{lag: 9, matched: 8, responsive: true}, false}, // it moved
+		{10 * time.Second, followerState{lag: 9, matched: 8, responsive: true}, false}, // It made progress.
 		{19 * time.Second, followerState{lag: 20, matched: 8, responsive: true}, false},
 		{20 * time.Second, followerState{lag: 20, matched: 8, responsive: true}, true},
-		{22 * time.Second, followerState{lag: 20, matched: 8, responsive: true}, false}, // once a minute
+		{22 * time.Second, followerState{lag: 20, matched: 8, responsive: true}, false}, // At most once per minute.
 		{81 * time.Second, followerState{lag: 20, matched: 8, responsive: true}, true},
-		{100 * time.Second, followerState{lag: 20, matched: 8}, false}, // it is gone, which others say
+		{100 * time.Second, followerState{lag: 20, matched: 8}, false}, // It is down, not stuck.
 		{120 * time.Second, followerState{lag: 0, matched: 28, responsive: true}, false},
-		{200 * time.Second, followerState{lag: 1, matched: 28, responsive: true}, false}, // idle until now
+		{200 * time.Second, followerState{lag: 1, matched: 28, responsive: true}, false}, // It was idle until now.
 		{202 * time.Second, followerState{lag: 0, matched: 29, responsive: true}, false},
 	}
 	var w stuckFollowerDetector
 	for _, s := range steps {
 		if got := w.shouldAlarm(began.Add(s.after), s.state); got != s.want {
-			t.Errorf("after %v: %v", s.after, got)
+			t.Errorf("shouldAlarm after %v = %v, want %v", s.after, got, s.want)
 		}
 	}
 }

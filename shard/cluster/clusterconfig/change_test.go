@@ -17,8 +17,8 @@ func newMember(name string) Member {
 	return Member{ID: shardrpc.NodeID(name), Incarnation: newIncarnation(), Address: name}
 }
 
-// A cluster lives through changes of all kinds. Each one gives a cluster that can be read again and whose
-// shards never have fewer replicas than before, or is refused with a reason and changes nothing.
+// TestRandomClusterChanges applies random membership changes. Each must either be rejected with a reason, or give a
+// valid configuration in which no shard has fewer replicas than before.
 func TestRandomClusterChanges(t *testing.T) {
 	ops := []Op{Join, Join, Drain, Undrain, Remove, Replace, Handoff, opFinishRemoval}
 	rapid.Check(t, func(t *rapid.T) {
@@ -35,7 +35,7 @@ func TestRandomClusterChanges(t *testing.T) {
 			next, err := now.Changed(change)
 			if err != nil {
 				if rejection, ok := errors.AsType[*RefusedError](err); !ok || rejection.Reason == "" {
-					t.Fatalf("%s: %v", change.Op, err)
+					t.Fatalf("%s returned %v, want a rejection with a reason", change.Op, err)
 				}
 				continue
 			}
@@ -44,32 +44,35 @@ func TestRandomClusterChanges(t *testing.T) {
 			}
 			read, err := Parse(next.Record(), "it")
 			if err != nil || read.Revision != now.Revision+1 {
-				t.Fatalf("%s: revision %d after %d, %v", change.Op, read.Revision, now.Revision, err)
+				t.Fatalf("after %s, Parse returned revision %d and error %v, want revision %d",
+					change.Op, read.Revision, err, now.Revision+1)
 			}
-			if replicas := len(next.Hosts[0]); replicas < len(now.Hosts[0]) || len(placementNodes(next.Members)) >= next.Replicas && replicas < next.Replicas && change.Op == Join {
-				t.Fatalf("%s: %v became %v", change.Op, now.Hosts, next.Hosts)
+			replicas := len(next.Hosts[0])
+			enoughNodes := len(placementNodes(next.Members)) >= next.Replicas
+			if replicas < len(now.Hosts[0]) || enoughNodes && replicas < next.Replicas && change.Op == Join {
+				t.Fatalf("%s changed the hosts from %v to %v, want more replicas per shard",
+					change.Op, now.Hosts, next.Hosts)
 			}
 			if again, err := next.Changed(change); again != next && change.Op != opFinishRemoval && change.Op != Handoff {
-				t.Fatalf("%s repeated is another change: %v", change.Op, err)
+				t.Fatalf("repeating %s gave a different configuration (error %v), want no change", change.Op, err)
 			}
 			now = next
 		}
 	})
 }
 
-// Hazard: Raft's AddVoter gives a vote to whoever has the id. A directory that was lost
-// is another incarnation, and its replicas are other servers, on every
-// node that computes the first configuration.
+// TestServerIDIncludesIncarnation covers the hazard that Raft gives a vote to any process with a voter's ID. A node
+// with a new data directory must get a different server ID, also in a group's first Raft configuration.
 func TestServerIDIncludesIncarnation(t *testing.T) {
 	before := Member{ID: "n1", Incarnation: "0123456789"}
 	after := Member{ID: "n1", Incarnation: "1123456789"}
 	if before.Server() == after.Server() || NodeOf(before.Server()) != "n1" || NodeOf(after.Server()) != "n1" {
-		t.Errorf("they are %s and %s", before.Server(), after.Server())
+		t.Errorf("the server IDs are %s and %s, want two different IDs of node n1", before.Server(), after.Server())
 	}
 	for _, m := range []Member{before, after} {
 		cluster := &Cluster{Members: []Member{m}, Hosts: [][]string{{"n1"}}}
 		if first := cluster.Servers(0); !slices.Equal(first, []string{m.Server()}) {
-			t.Errorf("the first servers are %v, for incarnation %s", first, m.Incarnation)
+			t.Errorf("shard 0 has the servers %v, want only %s", first, m.Server())
 		}
 	}
 }
@@ -85,7 +88,7 @@ func TestRejectedChanges(t *testing.T) {
 		t.Helper()
 		_, err := now.Changed(change)
 		if r, ok := errors.AsType[*RefusedError](err); !ok || r.Unknown != unknown || !strings.Contains(r.Reason, want) {
-			t.Errorf("%+v: %v", change, err)
+			t.Errorf("%+v returned %v, want a rejection containing %q (not found: %v)", change, err, want, unknown)
 		}
 	}
 	rejection(Change{Op: Remove, Node: "b"}, false, "3 replicas, but only 2 nodes would remain: add a node first")
@@ -100,12 +103,12 @@ func TestRejectedChanges(t *testing.T) {
 	rejection(Change{Op: Handoff, Shard: 1, Node: "a"}, false, "is not drained")
 	must(Change{Op: Handoff, Shard: 1, Node: "c"})
 	if now.Hosts[1][0] != "c" {
-		t.Errorf("shard 1 is on %v", now.Hosts[1])
+		t.Errorf("shard 1 is on %v, want c first", now.Hosts[1])
 	}
 	must(Change{Op: Join, Member: newMember("d")})
 	must(Change{Op: Remove, Node: "a"})
 	rejection(Change{Op: Undrain, Node: "a"}, false, "is being removed")
 	if slices.Contains(now.Hosts[0], "a") {
-		t.Errorf("a still hosts %v", now.Hosts)
+		t.Errorf("the hosts are %v, want shard 0 without the removed node a", now.Hosts)
 	}
 }

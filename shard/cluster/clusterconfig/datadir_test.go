@@ -13,26 +13,26 @@ func wantIdentity() identity {
 	return identity{NodeID: "n1", Shards: 4}
 }
 
-// assertDirRejected opens a data directory and expects an error that says all of want. The
-// directory must not change by that, but for the lock.
+// assertDirRejected expects openDataDir to fail with an error that contains all of want, and to modify at most the
+// lock file.
 func assertDirRejected(t *testing.T, dir string, id identity, want ...string) {
 	t.Helper()
 	before := dirContents(t, dir)
 	d, err := openDataDir(dir, id)
 	if err == nil {
-		t.Fatal("the directory was opened", d.close())
+		t.Fatalf("openDataDir succeeded, want an error (close returned %v)", d.close())
 	}
 	for _, w := range want {
 		if !strings.Contains(err.Error(), w) {
-			t.Errorf("%q does not say %q", err, w)
+			t.Errorf("got %q, want it to contain %q", err, w)
 		}
 	}
 	if after := dirContents(t, dir); after != before {
-		t.Errorf("the directory changed from %q to %q", before, after)
+		t.Errorf("the directory changed from %q to %q, want no change", before, after)
 	}
 }
 
-// dirContents is the content of a directory as one string, without the lock.
+// dirContents returns the names and file contents in a directory as one string, without the lock file.
 func dirContents(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder
@@ -65,7 +65,7 @@ func TestDataDirKeepsItsIdentity(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new", "data")
 	d := mustOpenDir(t, dir, wantIdentity())
 	if !validIncarnation(d.id.Incarnation) {
-		t.Fatalf("a new directory has identity %+v", d.id)
+		t.Fatalf("a new directory has identity %+v, want a valid incarnation", d.id)
 	}
 	if err := d.close(); err != nil {
 		t.Fatal(err)
@@ -73,16 +73,16 @@ func TestDataDirKeepsItsIdentity(t *testing.T) {
 	again := mustOpenDir(t, dir, wantIdentity())
 	defer func() { check(t, again.close()) }()
 	if again.id.Incarnation != d.id.Incarnation {
-		t.Fatalf("identity %+v became %+v", d.id, again.id)
+		t.Fatalf("the identity changed from %+v to %+v, want the same incarnation", d.id, again.id)
 	}
 	other := mustOpenDir(t, t.TempDir(), wantIdentity())
 	defer func() { check(t, other.close()) }()
 	if other.id.Incarnation == d.id.Incarnation {
-		t.Fatal("two directories have the same incarnation")
+		t.Fatal("two directories have the same incarnation, want different ones")
 	}
 }
 
-// A directory that was made for the node beforehand is closed to others.
+// TestDataDirIsPrivate checks that the permissions of an existing directory are restricted to its owner.
 func TestDataDirIsPrivate(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.Chmod(dir, 0o755); err != nil {
@@ -90,7 +90,7 @@ func TestDataDirIsPrivate(t *testing.T) {
 	}
 	d := mustOpenDir(t, dir, wantIdentity())
 	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o700 {
-		t.Errorf("its mode is %v, %v", info.Mode(), err)
+		t.Errorf("the directory has mode %v (error %v), want 0700", info.Mode(), err)
 	}
 	if err := d.close(); err != nil {
 		t.Error(err)
@@ -120,20 +120,20 @@ func TestDataDirInUse(t *testing.T) {
 	}
 }
 
-// TestDataDirIsAFile: a file is left as it is.
+// TestDataDirIsAFile checks that a regular file is rejected as a data directory and stays unchanged.
 func TestDataDirIsAFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	check(t, os.WriteFile(path, []byte("x"), atomicfile.FileMode))
 	if _, err := openDataDir(path, wantIdentity()); err == nil || !strings.Contains(err.Error(), path+" is not a directory") {
-		t.Error(err)
+		t.Errorf("openDataDir returned %v, want an error that the path is not a directory", err)
 	}
 	if got := readFile(t, path); string(got) != "x" {
-		t.Errorf("it is %q now", got)
+		t.Errorf("the file contains %q, want it unchanged", got)
 	}
 }
 
-// TestLockFileAfterAPowerFailure: nobody syncs a lock file, so that it may have its length
-// and no content.
+// TestLockFileAfterAPowerFailure checks that a truncated or zeroed lock file is accepted. The file is never
+// fsynced.
 func TestLockFileAfterAPowerFailure(t *testing.T) {
 	for _, left := range []string{"", "\x00\x00\x00\x00", "12\x00\x00"} {
 		dir := t.TempDir()
@@ -146,8 +146,8 @@ func TestDataDirWithForeignFiles(t *testing.T) {
 	tests := map[string]string{
 		"notes.txt":  "is not empty and is not a Stockade data directory",
 		clusterFile:  "the node's identity is lost",
-		lockFile:     "is not a Stockade lock file", // the content is not a process id
-		"lost+found": "",                            // what a fresh file system has
+		lockFile:     "is not a Stockade lock file", // The content is not a process ID.
+		"lost+found": "",                            // A new file system has this.
 	}
 	for name, want := range tests {
 		dir := t.TempDir()
@@ -156,8 +156,8 @@ func TestDataDirWithForeignFiles(t *testing.T) {
 		}
 		if want != "" {
 			assertDirRejected(t, dir, wantIdentity(), want, dir, name)
-			if left := readFile(t, filepath.Join(dir, name)); string(left) != "x" { // a lock file that is not ours, too
-				t.Errorf("%s is %q now", name, left)
+			if left := readFile(t, filepath.Join(dir, name)); string(left) != "x" { // This includes a foreign lock file.
+				t.Errorf("%s contains %q, want it unchanged", name, left)
 			}
 			continue
 		}
@@ -184,7 +184,8 @@ func TestDamagedIdentity(t *testing.T) {
 	}
 }
 
-// Who has data of a version that this one can't read is told the way to take his stock along.
+// TestDataDirBeforeTheFirstRelease checks that the error for a pre-release directory explains how to migrate the
+// stock.
 func TestDataDirBeforeTheFirstRelease(t *testing.T) {
 	dir := t.TempDir()
 	if err := writeJSON(filepath.Join(dir, nodeFile), identity{Format: 1, NodeID: "n1", Shards: 4, Incarnation: newIncarnation(), LogStore: "wal"}); err != nil {
@@ -193,7 +194,7 @@ func TestDataDirBeforeTheFirstRelease(t *testing.T) {
 	assertDirRejected(t, dir, wantIdentity(), "nothing was changed", "945f4d1")
 }
 
-// A crash while the identity is written leaves a directory that can be used.
+// TestIdentityHalfWritten checks that a directory is usable after a crash while node.json was being written.
 func TestIdentityHalfWritten(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, nodeFile+".tmp"), []byte(`{"form`), atomicfile.FileMode); err != nil {

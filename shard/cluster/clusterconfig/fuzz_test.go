@@ -17,12 +17,12 @@ import (
 	"stockade/shard/transport/peerhttp"
 )
 
-// twoNodeConfig is what node a of two is started with.
+// twoNodeConfig returns the configuration of node a in a cluster of a and b.
 func twoNodeConfig() Config {
 	return Config{NodeID: "a", Initial: []Peer{{"a", "h:1"}, {"b", "h:2"}}, Shards: 16, Retention: time.Hour, Newest: format.Newest}
 }
 
-// sampleCluster is what the two agree on.
+// sampleCluster returns the cluster that a and b form.
 func sampleCluster() *Cluster {
 	return newCluster(twoNodeConfig(), []Member{
 		{ID: "a", Incarnation: strings.Repeat("0a", incarnationBytes), Address: "h:1"},
@@ -30,7 +30,8 @@ func sampleCluster() *Cluster {
 	})
 }
 
-// A file whose cluster id is right for its members, and which makes no sense.
+// TestInvalidClusterFileIsRejected checks that invalid fields are rejected even if the cluster ID matches the
+// members.
 func TestInvalidClusterFileIsRejected(t *testing.T) {
 	for name, change := range map[string]func(c *Cluster){
 		"no shards":          func(c *Cluster) { c.Shards = 0 },
@@ -51,18 +52,17 @@ func TestInvalidClusterFileIsRejected(t *testing.T) {
 		change(c)
 		c.ID, c.HashSecret = hashMembers(idPurpose, c.Members), hashMembers(secretPurpose, c.Members)
 		if err := c.validate("it"); err == nil || !strings.Contains(err.Error(), "corrupt") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: validate returned %v, want an error about corruption", name, err)
 		}
 	}
 }
 
-// The most that reading a small file may take: its text and a copy without its checksum, and
-// a member of nothing is three bytes, and a struct in a list that grows. That took 66 bytes
-// for each.
+// These constants limit the memory for reading a file. It is copied once without its checksum, and an empty member
+// of three bytes becomes a struct in a growing slice. The measured worst case is 66 bytes per input byte.
 const filePerByte, fileOverhead = 144, 64 << 10
 
-// FuzzClusterFile reads what claims to be a cluster's file, from the disk or from
-// another node. What is taken can be used and written again.
+// FuzzClusterFile reads arbitrary data as cluster.json. An accepted configuration must be usable, and must survive
+// being written and read again.
 func FuzzClusterFile(f *testing.F) {
 	good, err := json.MarshalIndent(sampleCluster(), "", "  ")
 	check(f, err)
@@ -85,9 +85,9 @@ func FuzzClusterFile(f *testing.F) {
 		if err != nil {
 			return
 		}
-		_ = c.checkIdentity("a", strings.Repeat("0c", incarnationBytes)) // it may refuse
+		_ = c.checkIdentity("a", strings.Repeat("0c", incarnationBytes)) // An error is allowed.
 		c.Peers([]Peer{{"a", "h:9"}})
-		_, _ = c.Changed(Change{Op: Remove, Node: c.Members[0].ID}) // it may refuse
+		_, _ = c.Changed(Change{Op: Remove, Node: c.Members[0].ID}) // An error is allowed.
 		check(t, writeJSON(path, c))
 		var again Cluster
 		if _, err := readJSON(path, &again); err != nil || !reflect.DeepEqual(again, c) {
@@ -96,7 +96,7 @@ func FuzzClusterFile(f *testing.F) {
 	})
 }
 
-// FuzzIdentityFile reads what claims to be a node's file.
+// FuzzIdentityFile reads arbitrary data as node.json. A rejected file must stay unchanged.
 func FuzzIdentityFile(f *testing.F) {
 	id := identity{
 		Format: identityFormat, NodeID: "a", Shards: 2,
@@ -112,30 +112,29 @@ func FuzzIdentityFile(f *testing.F) {
 		var d *dataDir
 		var err error
 		fuzzing.InProportion(t, data, filePerByte, fileOverhead, func() {
-			_, _, _ = Inspect(dir) // it may refuse
+			_, _, _ = Inspect(dir) // An error is allowed.
 			d, err = openDataDir(dir, id)
 		})
 		if err != nil {
 			if after := readFile(t, filepath.Join(dir, nodeFile)); !bytes.Equal(after, data) {
-				t.Errorf("%q was changed into %q", data, after)
+				t.Errorf("the rejected file changed from %q to %q, want no change", data, after)
 			}
 			return
 		}
 		if !validIncarnation(d.id.Incarnation) || d.id.NodeID != id.NodeID {
-			t.Errorf("took %+v", d.id)
+			t.Errorf("openDataDir accepted %+v, want a valid incarnation and the configured node ID", d.id)
 		}
 		check(t, d.close())
 	})
 }
 
-// The most that an introduction may take. A member of nothing in a cluster's file is three
-// bytes, and one in a fingerprint two; both are structs in lists, and the latter is told
-// of in an error. That took 137 bytes for each.
+// These constants limit the memory for processing a hello message. An empty member or initial peer takes a few
+// bytes of input and becomes a struct in a slice, and the peers also appear in an error. The measured worst case is
+// 137 bytes per input byte.
 const helloPerByte, helloOverhead = 512, 64 << 10
 
-// FuzzHelloMessage takes what claims to be another node's introduction, as a question and
-// as an answer, before this node's cluster has formed and after. A cluster that forms by
-// it is one, and this node's.
+// FuzzHelloMessage processes arbitrary data as a hello request and as its response, before and after the cluster
+// has formed. Any resulting cluster must be valid and include this node.
 func FuzzHelloMessage(f *testing.F) {
 	cfg, formed := twoNodeConfig(), sampleCluster()
 	self, other := formed.Members[0], formed.Members[1]
@@ -153,13 +152,15 @@ func FuzzHelloMessage(f *testing.F) {
 	introduce(func(in *response) { in.Settings.Initial = make([]Peer, 5000) })
 	f.Add([]byte(`{"Cluster":{"members":[` + repeatJSONItem("{}") + `]}}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		asked, asking, member := newBootstrap(cfg, self, nil), newBootstrap(cfg, self, nil), newBootstrap(cfg, self, formed)
+		asked := newBootstrap(cfg, self, nil)
+		asking := newBootstrap(cfg, self, nil)
+		member := newBootstrap(cfg, self, formed)
 		fuzzing.InProportion(t, data, helloPerByte, helloOverhead, func() {
 			var in response
 			if peerhttp.Decode(data, &in) != nil {
 				return
 			}
-			// Each may refuse it.
+			// Errors are allowed.
 			_, _ = asked.handleHello(t.Context(), in.helloMessage)
 			_ = asking.processResponse(cfg.Initial[1], &in)
 			_, _ = member.handleHello(t.Context(), in.helloMessage)
@@ -171,24 +172,24 @@ func FuzzHelloMessage(f *testing.F) {
 	})
 }
 
-// repeatJSONItem repeats an item of a document, for what takes more memory than it is long.
+// repeatJSONItem returns a long list of JSON items, to provoke large allocations.
 func repeatJSONItem(item string) string { return strings.Repeat(item+",", 5000) + item }
 
-// checkBootstrap checks what a node relies on, and what others can be told.
+// checkBootstrap checks the invariants of a bootstrap, and that its configuration can be sent to other nodes.
 func checkBootstrap(t *testing.T, a *bootstrap) {
 	t.Helper()
 	for id := range a.seen {
 		if _, ok := a.cfg.initialAddress(id); !ok {
-			t.Errorf("heard %q, which is not among the initial nodes", id)
+			t.Errorf("the bootstrap recorded node %q, want only initial nodes", id)
 		}
 	}
 	c := a.cluster
 	if c != nil && errors.Join(c.validate("it"), c.checkIdentity(a.self.ID, a.self.Incarnation), c.checkMatchesConfig(a.cfg)) != nil {
-		t.Errorf("formed %+v", c)
+		t.Errorf("the bootstrap formed %+v, want a valid cluster that includes this node", c)
 	}
 	in, err := a.handleClusterRequest(t.Context(), clusterRequest{})
 	if (err == nil) != (c != nil) {
-		t.Fatalf("%+v is described as %v (%v)", c, in, err)
+		t.Fatalf("for cluster %+v, the response is %v with error %v, want an error only without a cluster", c, in, err)
 	}
 	if c == nil {
 		return
@@ -197,12 +198,12 @@ func checkBootstrap(t *testing.T, a *bootstrap) {
 	b, err := peerhttp.Encode(in)
 	check(t, errors.Join(err, peerhttp.Decode(b, &decoded)))
 	if !reflect.DeepEqual(decoded.Cluster, c) {
-		t.Errorf("%+v is told as %+v", c, decoded.Cluster)
+		t.Errorf("%+v was decoded as %+v, want the same configuration", c, decoded.Cluster)
 	}
 }
 
-// FuzzLockFile starts in a directory that has nothing but what claims to be a lock file. One
-// that is not Stockade's is left as it is.
+// FuzzLockFile opens a directory that contains only a lock file with arbitrary content. A foreign lock file must be
+// rejected and stay unchanged.
 func FuzzLockFile(f *testing.F) {
 	f.Add([]byte("4711\n"))
 	f.Add([]byte(""))
@@ -220,12 +221,12 @@ func FuzzLockFile(f *testing.F) {
 			entries, err := os.ReadDir(dir)
 			check(t, err)
 			if after := readFile(t, path); !bytes.Equal(after, content) || len(entries) != 1 {
-				t.Errorf("%q was changed into %q, beside %v", content, after, entries)
+				t.Errorf("the rejected lock file changed from %q to %q in %v, want no change", content, after, entries)
 			}
 			return
 		}
 		if len(content) > maxLockFileLen || len(bytes.Trim(content, "0123456789\n")) > 0 {
-			t.Errorf("%q was taken for a lock file", content)
+			t.Errorf("%q was accepted as a lock file, want only a process ID to be accepted", content)
 		}
 		check(t, d.close())
 	})

@@ -59,7 +59,8 @@ func readJSON(path string, v any) (found bool, err error) {
 // addChecksum inserts the checksum line into the text of a JSON object.
 func addChecksum(text []byte) []byte {
 	rest := bytes.TrimPrefix(text, []byte("{\n"))
-	return slices.Concat([]byte(checksumPrefix), fmt.Appendf(nil, "%08x", crc32.Checksum(text, castagnoli)), []byte(checksumSuffix), rest)
+	checksum := fmt.Appendf(nil, "%08x", crc32.Checksum(text, castagnoli))
+	return slices.Concat([]byte(checksumPrefix), checksum, []byte(checksumSuffix), rest)
 }
 
 // stripChecksum verifies the checksum line, and returns the text without it.

@@ -13,8 +13,8 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// TestChecksumDetectsBitFlips flips every bit of a cluster's file: what is read is what was
-// written, or an error that says so.
+// TestChecksumDetectsBitFlips flips one bit in each byte of cluster.json. Reading must return either the original
+// configuration or an error about corruption.
 func TestChecksumDetectsBitFlips(t *testing.T) {
 	path := filepath.Join(t.TempDir(), clusterFile)
 	want := *newCluster(Config{Shards: 6, Retention: time.Hour, Newest: format.Newest}, []Member{{ID: "n1", Incarnation: "abc", Address: "n1:1"}})
@@ -29,24 +29,25 @@ func TestChecksumDetectsBitFlips(t *testing.T) {
 		_, err := readJSON(path, &got)
 		switch {
 		case err != nil && !strings.Contains(err.Error(), "is corrupt"):
-			t.Errorf("byte %d: %v", at, err)
+			t.Errorf("with a flip in byte %d, readJSON returned %v, want an error about corruption", at, err)
 		case err != nil:
 			noticed++
 		case !reflect.DeepEqual(got, want):
-			t.Errorf("%q instead of %q at %d: it has %+v", content[at], whole[at], at, got)
+			t.Errorf("with %q instead of %q at byte %d, readJSON returned %+v, want an error", content[at], whole[at], at, got)
 		}
 	}
-	if noticed < len(whole)-1 { // the last character is a space in any case
-		t.Errorf("only %d of %d flips are noticed", noticed, len(whole))
+	if noticed < len(whole)-1 { // The last character is only whitespace.
+		t.Errorf("%d of %d flips were detected, want all but at most one", noticed, len(whole))
 	}
 }
 
-// Fields of later versions are skipped: until the cluster uses a newer format, a node can go back.
+// TestFieldsOfLaterVersionsAreSkipped checks that unknown fields are ignored, which a rollback to an older version
+// needs.
 func TestFieldsOfLaterVersionsAreSkipped(t *testing.T) {
 	path := filepath.Join(t.TempDir(), clusterFile)
 	check(t, writeJSON(path, map[string]int{"shards": 3, "later": 4}))
 	var got Cluster
 	if found, err := readJSON(path, &got); !found || err != nil || got.Shards != 3 {
-		t.Errorf("%+v, %v, %v", got, found, err)
+		t.Errorf("readJSON gave %+v (found: %v, error %v), want 3 shards", got, found, err)
 	}
 }

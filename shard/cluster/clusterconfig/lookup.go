@@ -34,7 +34,7 @@ func Inspect(path string) (Found, bool, error) {
 	if err := id.checkMatches(id, path); err != nil {
 		return Found{}, false, err
 	}
-	f := Found{
+	info := Found{
 		NodeID:      id.NodeID,
 		Shards:      id.Shards,
 		Incarnation: id.Incarnation[:shortIncarnationLen],
@@ -42,13 +42,13 @@ func Inspect(path string) (Found, bool, error) {
 	}
 	cluster, err := id.readCluster(path)
 	if cluster == nil {
-		return f, err == nil, err
+		return info, err == nil, err
 	}
 	self, _ := cluster.Member(id.NodeID)
-	f.Peer = self.Address
-	f.Retention = cluster.Retention()
-	f.Cluster = &cluster.Cluster
-	return f, true, err
+	info.Peer = self.Address
+	info.Retention = cluster.Retention()
+	info.Cluster = &cluster.Cluster
+	return info, true, err
 }
 
 // FetchCluster requests the cluster configuration from each node in turn until one returns it. A node that has not

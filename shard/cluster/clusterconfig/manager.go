@@ -245,7 +245,7 @@ func registerHandler[Q any](mux *http.ServeMux, path string, handler func(contex
 type Caller interface {
 	// CheckNode returns an error if the remote process is not allowed to act as the given node.
 	CheckNode(node string) error
-	// Unproven reports whether the remote process presented no certificate, although this node has one.
+	// IsUnauthenticated reports whether the remote process presented no certificate, although this node has one.
 	Unproven() bool
 }
 

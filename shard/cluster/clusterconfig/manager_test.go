@@ -23,16 +23,16 @@ import (
 	"stockade/shard/transport/peerhttp"
 )
 
-// testNetwork are machines with a formation each, in one network.
+// testNetwork is a simulated network of machines that each run a Manager.
 type testNetwork struct {
 	t       *testing.T
 	net     *memnet.Network
 	dir     string
 	base    Config
-	current atomic.Pointer[Cluster] // what changes are made of
+	current atomic.Pointer[Cluster] // The configuration that applyChange modifies.
 }
 
-// applyChange is what the leader of shard 0 does.
+// applyChange stands in for the leader of shard 0.
 func (h *testNetwork) applyChange(_ context.Context, change Change) (*Cluster, error) {
 	next, err := h.current.Load().Changed(change)
 	if err == nil {
@@ -55,12 +55,12 @@ func (h *testNetwork) config(name string) Config {
 	return cfg
 }
 
-// runningNode is a formation that answers others.
+// runningNode is a Manager with a server that responds to other nodes.
 type runningNode struct {
 	*Formation
 	cluster *Cluster
 	server  *http.Server
-	served  chan struct{} // closed when the port is free
+	served  chan struct{} // Closed when the port is free again.
 }
 
 func (r *runningNode) stop(t *testing.T) {
@@ -69,19 +69,19 @@ func (r *runningNode) stop(t *testing.T) {
 	check(t, r.Close())
 }
 
-// requestListener is a port for requests alone.
+// requestListener is a minimal peer port that accepts only HTTP requests.
 type requestListener struct{ net.Listener }
 
 // Accept implements net.Listener.
 func (l requestListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err == nil {
-		_, _ = io.ReadFull(c, make([]byte, len(peerhttp.Magic))) // the server notices that it is broken
+		_, _ = io.ReadFull(c, make([]byte, len(peerhttp.Magic))) // The server notices a broken connection.
 	}
 	return c, err
 }
 
-// start goes the way of a node that starts: it listens at an address, and dials by d.
+// start performs the startup steps of a node that listens on listen and dials with d.
 func (h *testNetwork) start(cfg Config, listen string, d Dialer) (*runningNode, error) {
 	f, err := Open(cfg, d, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -103,7 +103,7 @@ func (h *testNetwork) start(cfg Config, listen string, d Dialer) (*runningNode, 
 		r.cluster, err = f.Join(ctx)
 	}
 	if err != nil {
-		<-time.After(time.Second) // for the others to hear of it
+		<-time.After(time.Second) // Let the other nodes receive the error.
 		r.stop(h.t)
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func (h *testNetwork) start(cfg Config, listen string, d Dialer) (*runningNode, 
 	return r, nil
 }
 
-// startAll starts nodes side by side.
+// startAll starts nodes concurrently.
 func (h *testNetwork) startAll(cfgs ...Config) ([]*runningNode, []error) {
 	all, errs := make([]*runningNode, len(cfgs)), make([]error, len(cfgs))
 	var starts sync.WaitGroup
@@ -125,7 +125,7 @@ func (h *testNetwork) startAll(cfgs ...Config) ([]*runningNode, []error) {
 	return all, errs
 }
 
-// formCluster starts nodes until the end of the test.
+// formCluster starts nodes, and stops them when the test ends.
 func (h *testNetwork) formCluster(names ...string) []*runningNode {
 	h.t.Helper()
 	cfgs := make([]Config, len(names))
@@ -140,14 +140,14 @@ func (h *testNetwork) formCluster(names ...string) []*runningNode {
 	return all
 }
 
-// mustFailToStart starts nodes that must fail.
+// mustFailToStart starts nodes, expects each to fail, and returns the errors.
 func (h *testNetwork) mustFailToStart(cfgs ...Config) []error {
 	h.t.Helper()
 	all, errs := h.startAll(cfgs...)
 	for _, r := range all {
 		if r != nil {
 			r.stop(h.t)
-			h.t.Fatalf("%s has started", r.Self().ID)
+			h.t.Fatalf("%s started, want an error", r.Self().ID)
 		}
 	}
 	return errs
@@ -164,7 +164,7 @@ func assertErrorContains(t *testing.T, err error, want ...string) {
 	t.Helper()
 	for _, w := range want {
 		if err == nil || !strings.Contains(err.Error(), w) {
-			t.Errorf("%v does not say %q", err, w)
+			t.Errorf("got error %v, want it to contain %q", err, w)
 		}
 	}
 }
@@ -176,7 +176,8 @@ func readFile(t testing.TB, path string) []byte {
 	return b
 }
 
-// Nothing forms without all nodes. One that waits says for whom and why.
+// TestBootstrapWaitsForAllNodes checks that no cluster forms while an initial node is missing, and that the error
+// names that node and the cause.
 func TestBootstrapWaitsForAllNodes(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newTestNetwork(t, "n1", "n2", "n3")
@@ -184,12 +185,12 @@ func TestBootstrapWaitsForAllNodes(t *testing.T) {
 			assertErrorContains(t, err, "the cluster has not formed", "waiting for n3 at n3 for", "connection refused")
 		}
 		if _, err := os.Stat(filepath.Join(h.dir, "n1", clusterFile)); err == nil {
-			t.Fatal("a cluster was formed without n3")
+			t.Fatal("a cluster was formed without n3, want none")
 		}
 		all := h.formCluster("n1", "n2", "n3")
 		for _, r := range all {
 			if r.cluster.ID != all[0].cluster.ID || len(r.cluster.Members) != 3 {
-				t.Errorf("%s is in %+v", r.Self().ID, r.cluster)
+				t.Errorf("%s is in %+v, want the common cluster of 3 members", r.Self().ID, r.cluster)
 			}
 		}
 	})
@@ -215,7 +216,7 @@ func TestBootstrapRequiresSameInitialCluster(t *testing.T) {
 	})
 }
 
-// natDialer is a network in which dialling some addresses arrives at others.
+// natDialer is a Dialer that redirects some addresses to others.
 type natDialer struct {
 	Dialer
 	to map[string]string
@@ -240,7 +241,7 @@ func TestNoticesMixedUpAddresses(t *testing.T) {
 	})
 }
 
-// A node that lost its disk is not let back in under its old name.
+// TestWipedNodeIsRejected checks that a node with an empty disk cannot rejoin under its old ID.
 func TestWipedNodeIsRejected(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newTestNetwork(t, "n1", "n2", "n3")
@@ -256,26 +257,30 @@ func TestWipedNodeIsRejected(t *testing.T) {
 	})
 }
 
-// A node that the cluster does not know joins it, whether it counts itself among the initial ones or
-// not, also when none of these is left, and takes over what is fixed for the cluster. At its next start it asks for the same.
+// TestNewNodeJoins checks that an unknown node joins an existing cluster, whatever its list of initial nodes
+// contains. The node must take over the cluster's fixed settings, and be able to restart with them.
 func TestNewNodeJoins(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newTestNetwork(t, "n1")
 		first := h.formCluster("n1")[0]
 		for _, initial := range [][]Peer{nil, {{"n1", "n1"}}, {{"n1", "n1"}, {"n9", "n9"}}, {{"n8", "n8"}, {"n9", "n9"}, {"n10", "n10"}}} {
 			cfg := h.config(fmt.Sprint("n", 7+len(initial)))
-			cfg.Initial, cfg.Shards, cfg.Retention, cfg.Address = initial, 7, time.Minute, string(cfg.NodeID)
+			cfg.Initial = initial
+			cfg.Shards = 7
+			cfg.Retention = time.Minute
+			cfg.Address = string(cfg.NodeID)
 			cfg.Find = func(context.Context) ([]Peer, error) { return []Peer{{"n1", "n1"}}, nil }
 			joined, err := h.start(cfg, cfg.Address, h.net.Host(cfg.Address))
 			check(t, err)
 			if c := joined.cluster; c.ID != first.cluster.ID || !c.hasMember(joined.Self()) || !joined.Bootstrapped() {
-				t.Errorf("it is in %+v", c)
+				t.Errorf("the node is in %+v, want it to be a bootstrapped member of the existing cluster", c)
 			}
 			joined.stop(t)
 			found, _, err := Inspect(cfg.DataDir)
 			check(t, err)
-			if cfg.Shards, cfg.Retention = found.Shards, found.Retention; cfg.Shards != 4 || cfg.Retention != time.Hour {
-				t.Errorf("it was made for %+v", found)
+			cfg.Shards, cfg.Retention = found.Shards, found.Retention
+			if cfg.Shards != 4 || cfg.Retention != time.Hour {
+				t.Errorf("Inspect returned %+v, want 4 shards and a retention period of 1h", found)
 			}
 			again, err := h.start(cfg, cfg.Address, h.net.Host(cfg.Address))
 			check(t, err)
@@ -284,7 +289,8 @@ func TestNewNodeJoins(t *testing.T) {
 	})
 }
 
-// A node that does not know the format of the cluster neither joins it, nor goes on, nor starts again.
+// TestNodeOfAnOlderVersion checks that a node that does not support the cluster's format cannot adopt it, join or
+// restart.
 func TestNodeOfAnOlderVersion(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newTestNetwork(t, "n1")
@@ -294,7 +300,7 @@ func TestNodeOfAnOlderVersion(t *testing.T) {
 		next, err := first.cluster.Changed(Change{Op: Upgrade, Format: newer})
 		check(t, err)
 		if old, err := next.Changed(Change{Op: Upgrade, Format: format.Newest}); old != next {
-			t.Errorf("the cluster went back to format %d: %v", old.Format, err)
+			t.Errorf("a downgrade gave format %d and error %v, want no change", old.Format, err)
 		}
 		_, err = first.Adopt(next)
 		assertErrorContains(t, err, why)
@@ -313,7 +319,8 @@ func TestNodeOfAnOlderVersion(t *testing.T) {
 	})
 }
 
-// Who asks for a newer cluster gets it as soon as there is one, and otherwise the present one after a while.
+// TestFetchClusterWaitsForRevision checks that a request for a future revision returns as soon as that revision
+// exists, or with the current one after a timeout.
 func TestFetchClusterWaitsForRevision(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newTestNetwork(t, "n1")
@@ -330,14 +337,15 @@ func TestFetchClusterWaitsForRevision(t *testing.T) {
 			c, err := LookUp(t.Context(), h.net.Host("router"), h.base.Initial, want.revision)
 			check(t, err)
 			if took := time.Since(began); c.Revision != min(want.revision, 1) || took != want.after {
-				t.Errorf("asked for revision %d, got %d after %v", want.revision, c.Revision, took)
+				t.Errorf("a request for revision %d returned %d after %v, want %d after %v",
+					want.revision, c.Revision, took, min(want.revision, 1), want.after)
 			}
 		}
 	})
 }
 
-// A node that crashed after the others had formed the cluster, and before it
-// knew, learns it from them.
+// TestLatecomerAdoptsTheCluster covers a node that crashed before it saved the cluster that the other nodes formed.
+// It must get the configuration from them.
 func TestLatecomerAdoptsTheCluster(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newTestNetwork(t, "n1", "n2", "n3")
@@ -353,12 +361,14 @@ func TestLatecomerAdoptsTheCluster(t *testing.T) {
 		check(t, os.Remove(all[2].dir.filePath(clusterFile)))
 		all[2].stop(t)
 		if late := h.formCluster("n3")[0]; late.cluster.ID != formed || late.Bootstrapped() {
-			t.Errorf("it is in cluster %s, the others in %s; bootstrapped: %v", late.cluster.ID, formed, late.Bootstrapped())
+			t.Errorf("the node is in cluster %s (bootstrapped: %v), want %s and not bootstrapped",
+				late.cluster.ID, late.Bootstrapped(), formed)
 		}
 	})
 }
 
-// A later start finds what the first one made, and compares what it is asked for.
+// TestRestartChecksSettings checks that a restart keeps the identity and the cluster, and rejects conflicting
+// settings.
 func TestRestartChecksSettings(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newTestNetwork(t, "n1")
@@ -378,7 +388,8 @@ func TestRestartChecksSettings(t *testing.T) {
 		again, err := h.start(h.config("n1"), "n1", h.net.Host("n1"))
 		check(t, err)
 		if again.Self().Incarnation != first.Self().Incarnation || again.cluster.ID != first.cluster.ID || !again.Formed() || !again.Bootstrapped() {
-			t.Errorf("%+v in %+v became %+v in %+v", first.Self(), first.cluster, again.Self(), again.cluster)
+			t.Errorf("a restart changed %+v in %+v to %+v in %+v, want the same node and cluster",
+				first.Self(), first.cluster, again.Self(), again.cluster)
 		}
 		again.stop(t)
 
@@ -391,7 +402,8 @@ func TestFirstStartRequiresInitialCluster(t *testing.T) {
 	assertErrorContains(t, newTestNetwork(t).mustFailToStart(newTestNetwork(t).config("n1"))[0], "--initial-cluster")
 }
 
-// Two processes with the same id are noticed while the cluster forms.
+// TestBootstrapDetectsDuplicateNode checks that two processes with the same node ID are detected while the cluster
+// forms.
 func TestBootstrapDetectsDuplicateNode(t *testing.T) {
 	a := newBootstrap(twoNodeConfig(), Member{ID: "a", Incarnation: newIncarnation()}, nil)
 	for i, want := range []string{"", "running twice"} {
@@ -399,29 +411,30 @@ func TestBootstrapDetectsDuplicateNode(t *testing.T) {
 		in.ID, in.Incarnation = "b", newIncarnation()
 		_, err := a.handleHello(t.Context(), in)
 		if got := err != nil; got != (want != "") || got && !strings.Contains(err.Error(), want) {
-			t.Errorf("hello %d: %v, want %q", i, err, want)
+			t.Errorf("hello %d returned %v, want %q", i, err, want)
 		}
 	}
 }
 
-// Whoever knows the members computes the same ids; the secret is another hash,
-// and one member more or less changes both.
+// TestClusterIdentity checks that the cluster ID and the secret differ from each other, and depend on the set of
+// members but not on their order.
 func TestClusterIdentity(t *testing.T) {
 	cfg := twoNodeConfig()
 	a, b := Member{ID: "a", Incarnation: strings.Repeat("1", 32)}, Member{ID: "b", Incarnation: strings.Repeat("2", 32)}
 	one, two := newCluster(cfg, []Member{a, b}), newCluster(cfg, []Member{b, a})
 	if one.ID != two.ID || one.HashSecret != two.HashSecret {
-		t.Error("the order of members matters")
+		t.Error("the ID or secret depends on the order of the members, want the same values")
 	}
 	other := newCluster(cfg, []Member{a})
 	if one.ID == other.ID || one.HashSecret == other.HashSecret || one.ID == one.HashSecret {
-		t.Error("ids and secrets are not different")
+		t.Error("two IDs or secrets are equal, want them all to differ")
 	}
 	check(t, one.validate("file"))
 }
 
-// A node that the others can't reach at the address they know does not start, neither the
-// first time, when the cluster would form without ever hearing from it again, nor later.
+// TestUnreachableNodeDoesNotStart checks that a node does not start if the other nodes cannot reach it at its known
+// address. This applies to the first start, which would otherwise form a cluster with an unreachable member, and to
+// restarts.
 func TestUnreachableNodeDoesNotStart(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newTestNetwork(t, "n1", "n2")
@@ -444,7 +457,8 @@ func TestUnreachableNodeDoesNotStart(t *testing.T) {
 	})
 }
 
-// Most of the others refuse a node that got the data directory of another cluster.
+// TestDirectoryOfAnotherCluster checks that ConfirmMembership fails for a node with the data directory of another
+// cluster.
 func TestDirectoryOfAnotherCluster(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h, other := newTestNetwork(t, "n1", "n2", "n3"), newTestNetwork(t, "n1", "n2", "n3")
@@ -455,7 +469,7 @@ func TestDirectoryOfAnotherCluster(t *testing.T) {
 		all, _ := h.startAll(h.config("n1"), h.config("n2"), h.config("n3"))
 		defer all[0].stop(t)
 		defer all[2].stop(t)
-		check(t, all[0].Confirm(t.Context())) // it has just formed
+		check(t, all[0].Confirm(t.Context())) // On the first start, there is nothing to confirm.
 		all[1].stop(t)
 		wrong, err := h.start(other.config("n2"), "n2", h.net.Host("n2"))
 		check(t, err)
@@ -466,10 +480,11 @@ func TestDirectoryOfAnotherCluster(t *testing.T) {
 	})
 }
 
-// Nodes compare Settings byte for byte, so it must equal the text that released versions send.
+// TestSettingsFingerprintIsStable checks that the fingerprint equals the text that released versions send, because
+// nodes compare it byte for byte.
 func TestSettingsFingerprintIsStable(t *testing.T) {
 	c := Cluster{Shards: 6, RetentionMS: (15 * time.Minute).Milliseconds()}
 	if got, want := c.Settings(), "6 shards, a retention of 15m0s"; got != want {
-		t.Errorf("Settings() = %q, want %q", got, want)
+		t.Errorf("the fingerprint is %q, want %q", got, want)
 	}
 }

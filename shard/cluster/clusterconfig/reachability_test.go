@@ -2,7 +2,7 @@ package clusterconfig
 
 import "testing"
 
-// addressReachesListener decides by the addresses alone where that is possible.
+// TestAddressReachesListener checks which pairs of addresses match without a test connection.
 func TestAddressReachesListener(t *testing.T) {
 	for _, tc := range []struct {
 		known, listenAddr string
@@ -26,7 +26,7 @@ func TestAddressReachesListener(t *testing.T) {
 		{"n1", "n2", false},
 	} {
 		if got := addressReachesListener(tc.known, tc.listenAddr); got != tc.want {
-			t.Errorf("from %s to a port on %s: %v, want %v", tc.known, tc.listenAddr, got, tc.want)
+			t.Errorf("addressReachesListener(%s, %s) = %v, want %v", tc.known, tc.listenAddr, got, tc.want)
 		}
 	}
 }

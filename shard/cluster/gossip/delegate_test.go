@@ -8,13 +8,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 )
 
-// TestInvalidClaimsAreDropped receives claims that no member makes. They must be counted and
-// dropped, or this member's own messages would grow until others reject them.
+// TestInvalidClaimsAreDropped checks that out-of-bounds claims are counted and dropped. Otherwise, this member's
+// own messages could grow until other members reject them.
 func TestInvalidClaimsAreDropped(t *testing.T) {
 	long := strings.Repeat("n", maxClaimNodeIDLen)
 	for name, tt := range map[string]struct {
 		message []byte
-		want    int // claims that are kept
+		want    int // The number of claims that are kept.
 	}{
 		"good":             {[]byte(`[{"s":1023,"t":1,"n":"` + long + `"}]`), 1},
 		"no such shard":    {[]byte(`[{"s":1,"t":1,"n":"a"},{"s":1024,"t":1,"n":"a"}]`), 0},
@@ -27,7 +27,7 @@ func TestInvalidClaimsAreDropped(t *testing.T) {
 			(*delegate)(m).MergeRemoteState(tt.message, false)
 			refused := int(testutil.ToFloat64(m.metrics.rejected.WithLabelValues(rejectedClaims)))
 			if got := len(m.View().Leaders); got != tt.want || refused == tt.want {
-				t.Errorf("%d claims are kept, want %d; %d messages were refused", got, tt.want, refused)
+				t.Errorf("%d claims were kept, want %d; %d messages were rejected", got, tt.want, refused)
 			}
 		})
 	}
@@ -37,6 +37,6 @@ func TestInvalidClaimsAreDropped(t *testing.T) {
 		all[i] = Claim{Shard: uint16(i), Term: 1<<64 - 1, Node: strings.Repeat("<", maxClaimNodeIDLen)}
 	}
 	if b, err := json.Marshal(all); err != nil || len(b) > maxClaims*maxClaimLen {
-		t.Errorf("%d bytes, %v", len(b), err)
+		t.Errorf("the largest set of claims has %d bytes (error %v), want at most %d", len(b), err, maxClaims*maxClaimLen)
 	}
 }

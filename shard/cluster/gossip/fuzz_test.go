@@ -15,11 +15,11 @@ import (
 	"stockade/internal/testutil/fuzzing"
 )
 
-// Memory limits for facts and greetings, which are short. Up to 10 KiB were measured, most
-// of it once per type.
+// These constants limit the memory for decoding metadata and handshakes, which are short. The measured maximum is
+// 10 KiB, most of which is allocated once per type.
 const shortPerByte, shortOverhead = 16, 32 << 10
 
-// FuzzMeta: facts are rejected, or equal after encoding and decoding.
+// FuzzMeta checks that metadata is either rejected or survives encoding and decoding.
 func FuzzMeta(f *testing.F) {
 	f.Add([]byte(`{"i":"a","r":"node","n":"x","f":"3 shards","p":"h:1","z":"z","d":true}`))
 	f.Add([]byte(`{"i":""}`))
@@ -34,15 +34,16 @@ func FuzzMeta(f *testing.F) {
 		}
 		again, err := memberMeta.encode()
 		if err != nil {
-			return // a text can take more room with its escapes
+			return // Escaping can push the text over the size limit.
 		}
 		if got, err := decodeMeta(again); err != nil || got != memberMeta {
-			t.Errorf("%+v became %+v, %v", memberMeta, got, err)
+			t.Errorf("%+v was decoded as %+v with error %v, want the same metadata", memberMeta, got, err)
 		}
 	})
 }
 
-// FuzzHandshake: a greeting must not exceed its limit.
+// FuzzHandshake checks that reading a handshake uses bounded memory, and that an accepted message can be written
+// and read again.
 func FuzzHandshake(f *testing.F) {
 	f.Add([]byte("\x00\x02{}"))
 	f.Add([]byte("\xff\xff{}"))
@@ -59,12 +60,12 @@ func FuzzHandshake(f *testing.F) {
 			return
 		}
 		if _, err := readHandshake(&out); err != nil {
-			t.Errorf("%+v can't be read again: %v", h, err)
+			t.Errorf("reading %+v again returned %v, want no error", h, err)
 		}
 	})
 }
 
-// newOfflineMember is a member without a port, for tests that call its methods.
+// newOfflineMember returns a member without a port, for tests that call its methods directly.
 func newOfflineMember() *Membership {
 	m := &Membership{cfg: nodeConfig("a"), viewChanged: make(chan struct{})}
 	m.view.Store(new(View))
@@ -73,12 +74,11 @@ func newOfflineMember() *Membership {
 	return m
 }
 
-// Memory limits for claims: an empty one is three bytes, and becomes a struct in a growing
-// list; new ones are encoded and queued. That took 38 bytes per byte.
+// These constants limit the memory for processing claims. An empty claim of three bytes becomes a struct in a
+// growing slice, and new claims are also encoded and queued. The measured worst case is 38 bytes per input byte.
 const claimsPerByte, claimsOverhead = 128, 64 << 10
 
-// FuzzClaims: claims are rejected, or another member that gets them from this one knows the
-// same.
+// FuzzClaims checks that the accepted claims are sorted and bounded, and reach another member unchanged.
 func FuzzClaims(f *testing.F) {
 	f.Add([]byte(`[{"s":1,"t":7,"n":"a"},{"s":1,"t":8,"n":"b"},{"s":65535,"t":18446744073709551615,"n":"<\u2028"}]`))
 	f.Add([]byte(`[{"s":65536}]`))
@@ -95,16 +95,16 @@ func FuzzClaims(f *testing.F) {
 		fuzzing.InProportion(t, b, claimsPerByte, claimsOverhead, func() { (*delegate)(m).NotifyMsg(b) })
 		leaders := m.View().Leaders
 		if !slices.IsSortedFunc(leaders, func(a, b Claim) int { return int(a.Shard) - int(b.Shard) }) || len(leaders) > maxClaims {
-			t.Errorf("%q: %+v", b, leaders)
+			t.Errorf("%q gave the leaders %+v, want a sorted list of at most maxClaims", b, leaders)
 		}
 		(*delegate)(other).MergeRemoteState((*delegate)(m).LocalState(false), false)
 		if got := other.View().Leaders; len(got) != len(leaders) || len(got) > 0 && !reflect.DeepEqual(got, leaders) {
-			t.Errorf("%+v is heard as %+v", leaders, got)
+			t.Errorf("the claims %+v reached another member as %+v, want the same", leaders, got)
 		}
 	})
 }
 
-// FuzzMember: a member is rejected, or in the view afterwards.
+// FuzzMember checks that a member is either rejected or added to the view.
 func FuzzMember(f *testing.F) {
 	f.Add("node/b@zik0zj", []byte(`{"i":"b","r":"node","n":"inc-b","f":"3 shards","p":"b:8402"}`))
 	f.Add("router/r@-1", []byte(`{"i":"r","r":"router","l":true}`))
@@ -123,21 +123,20 @@ func FuzzMember(f *testing.F) {
 		}
 		members := m.View().Members
 		if len(members) != 1 || members[0].State != Alive || members[0].name != name {
-			t.Fatalf("%q with %q is known as %+v", name, meta, members)
+			t.Fatalf("after %q joined with %q, the members are %+v, want only that live member", name, meta, members)
 		}
 		d.NotifyLeave(n)
 		if now, ok := m.View().Member(members[0].Role, members[0].ID); !ok || now.State == Alive {
-			t.Errorf("%q has left: %+v", name, now)
+			t.Errorf("after %q left, its entry is %+v, want one that is not alive", name, now)
 		}
 	})
 }
 
-// Memory limits for keys: a file is copied, split and decoded; an empty line is one byte,
-// and becomes a string of sixteen. That took 20 bytes per byte.
+// These constants limit the memory for parsing keys. The file is copied, split and decoded, and an empty line of
+// one byte becomes a string header of 16 bytes. The measured worst case is 20 bytes per input byte.
 const keysPerByte, keysOverhead = 64, 32 << 10
 
-// FuzzKeys: a key file gives an error that reveals no key, or keys that are equal when
-// written and read again.
+// FuzzKeys checks that a key file is either rejected or gives keys that survive being written and read again.
 func FuzzKeys(f *testing.F) {
 	const a, b = "AAAAAAAAAAAAAAAAAAAAAA==", "/////////////////////w=="
 	f.Add([]byte(a + "\n"))
@@ -159,13 +158,14 @@ func FuzzKeys(f *testing.F) {
 		}
 		again, err := ReadKeys(path)
 		if err != nil || !reflect.DeepEqual(again.All(), keys.All()) {
-			t.Fatalf("%q is read as %x, and written and read again as %+v (%v)", content, keys.All(), again, err)
+			t.Fatalf("%q gave the keys %x, and after writing them %+v (error %v), want the same", content, keys.All(), again, err)
 		}
 		checkReload(t, path, keys)
 	})
 }
 
-// checkReload lets a member with another key reload its keys from a file.
+// checkReload checks that Reload replaces a different key with the keys in a file, and keeps them if the file is
+// missing.
 func checkReload(t *testing.T, path string, want *Keys) {
 	t.Helper()
 	old, err := NewKeys([]byte("sixteen bytes ..")[:16])
@@ -177,12 +177,12 @@ func checkReload(t *testing.T, path string, want *Keys) {
 	}
 	byBytes := func(all [][]byte) [][]byte { return slices.SortedFunc(slices.Values(all), bytes.Compare) }
 	if !bytes.Equal(old.All()[0], want.All()[0]) || !reflect.DeepEqual(byBytes(old.All()), byBytes(want.All())) {
-		t.Errorf("took over %x, want %x", old.All(), want.All())
+		t.Errorf("Reload gave the keys %x, want %x", old.All(), want.All())
 	}
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
 	if changed, err := old.Reload(path); changed || err == nil || len(old.All()) != len(want.All()) {
-		t.Errorf("without its file it has %x (%v)", old.All(), err)
+		t.Errorf("Reload of a missing file gave the keys %x and error %v, want an error and no change", old.All(), err)
 	}
 }

@@ -30,10 +30,10 @@ const testClusterID = "0123456789abcdef0123456789abcdef"
 // testTiming is fast enough for tests and slow enough for a busy machine.
 var testTiming = Timing{Probe: 200 * time.Millisecond, Gossip: 20 * time.Millisecond, Rejoin: 300 * time.Millisecond}
 
-// waitTimeout limits waits; only failures take so long.
+// waitTimeout limits each wait. Only a failing test reaches it.
 const waitTimeout = 30 * time.Second
 
-// logBuffer is what was logged.
+// logBuffer is an in-memory log that is safe for concurrent use.
 type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -59,7 +59,7 @@ type testMember struct {
 	registry *prometheus.Registry
 }
 
-// nodeConfig is the configuration of a node of a cluster of a, b and c.
+// nodeConfig returns the configuration of a node in a cluster of a, b and c.
 func nodeConfig(id string, join ...string) Config {
 	return Config{
 		Facts: Facts{
@@ -71,7 +71,7 @@ func nodeConfig(id string, join ...string) Config {
 	}
 }
 
-// routerConfig is the configuration of a router.
+// routerConfig returns the configuration of a router.
 func routerConfig(id string, join ...string) Config {
 	return Config{Facts: Facts{ID: id, Role: Router}, Cluster: testClusterID, Join: join, Timing: testTiming}
 }
@@ -111,7 +111,8 @@ func (p *testMember) crash() {
 	}
 }
 
-// waitForView waits for a view.
+// waitForView waits until wanted returns true for the member's view. what describes the condition for the failure
+// message.
 func (p *testMember) waitForView(what string, wanted func(*View) bool) {
 	p.t.Helper()
 	timeout := time.After(waitTimeout)
@@ -128,7 +129,7 @@ func (p *testMember) waitForView(what string, wanted func(*View) bool) {
 	}
 }
 
-// exactlyAlive reports whether exactly these nodes and routers are alive.
+// exactlyAlive returns a condition that is true if exactly the given members are alive. The IDs must be sorted.
 func exactlyAlive(ids ...string) func(*View) bool {
 	return func(v *View) bool {
 		var got []string
@@ -142,17 +143,21 @@ func exactlyAlive(ids ...string) func(*View) bool {
 	}
 }
 
-// nodeInState reports whether a node is in a state.
+// nodeInState returns a condition that is true if a node is in the given state.
 func nodeInState(id string, s State) func(*View) bool {
-	return func(v *View) bool { m, ok := v.Member(Node, id); return ok && m.State == s }
+	return func(v *View) bool {
+		m, ok := v.Member(Node, id)
+		return ok && m.State == s
+	}
 }
 
-// startThreeNodes starts a cluster in which b and c know only a.
+// startThreeNodes starts a cluster in which b and c have only a as their seed.
 func startThreeNodes(t *testing.T) (a, b, c *testMember) {
 	t.Helper()
 	a = startMember(t, nodeConfig("a"))
 	last := nodeConfig("c", a.Addr())
-	last.Port = openPort(t, "127.0.0.2:0") // it may come back at this port, which no connection takes there meanwhile
+	// On this address, no outgoing connection can take the port before c restarts.
+	last.Port = openPort(t, "127.0.0.2:0")
 	b, c = startMember(t, nodeConfig("b", a.Addr())), startMember(t, last)
 	for _, p := range []*testMember{a, b, c} {
 		p.waitForView("all three", exactlyAlive("a", "b", "c"))
@@ -160,15 +165,16 @@ func startThreeNodes(t *testing.T) (a, b, c *testMember) {
 	return a, b, c
 }
 
-// TestMembersFindEachOther starting from one address, with their facts; so does a router.
+// TestMembersFindEachOther checks that nodes and a router discover all members and their metadata from a single
+// seed.
 func TestMembersFindEachOther(t *testing.T) {
 	a, b, c := startThreeNodes(t)
 	if m, _ := c.View().Member(Node, "b"); m.Facts != b.currentMeta() || m.Gossip != b.Addr() {
-		t.Errorf("c knows of b %+v at %s, and b is %+v at %s", m.Facts, m.Gossip, b.currentMeta(), b.Addr())
+		t.Errorf("c sees b as %+v at %s, want %+v at %s", m.Facts, m.Gossip, b.currentMeta(), b.Addr())
 	}
 	id, err := Discover(t.Context(), []string{b.Addr()})
 	if err != nil || id != testClusterID {
-		t.Fatalf("discovered %q, %v", id, err)
+		t.Fatalf("discovery returned cluster %q and error %v, want %q", id, err, testClusterID)
 	}
 	r := startMember(t, routerConfig("r1", b.Addr()))
 	for _, p := range []*testMember{a, b, c, r} {
@@ -177,7 +183,7 @@ func TestMembersFindEachOther(t *testing.T) {
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	a.waitForView("that b said goodbye", nodeInState("b", Departed))
+	a.waitForView("that b has left", nodeInState("b", Departed))
 	if err := testutil.GatherAndCompare(a.registry, strings.NewReader(`
 # HELP stockade_gossip_members Known gossip members, by role and state: alive, left (shut down gracefully) or dead (not responding).
 # TYPE stockade_gossip_members gauge
@@ -192,11 +198,12 @@ stockade_gossip_members{role="router",state="left"} 0
 	}
 }
 
-// TestLeaderClaimsSpread to all members, also to later ones; the highest term counts.
+// TestLeaderClaimsSpread checks that claims reach all members, including those that join later, and that the
+// highest term wins.
 func TestLeaderClaimsSpread(t *testing.T) {
 	a, b, c := startThreeNodes(t)
 	a.Lead(Claim{Shard: 0, Term: 2}, Claim{Shard: 1, Term: 5})
-	b.Lead(Claim{Shard: 1, Term: 4}) // a former leader that does not know yet
+	b.Lead(Claim{Shard: 1, Term: 4}) // This is a deposed leader that has not noticed yet.
 	c.Lead(Claim{Shard: 2, Term: 1})
 	want := []Claim{{0, 2, "a"}, {1, 5, "a"}, {2, 1, "c"}}
 	led := func(v *View) bool { return slices.Equal(v.Leaders, want) }
@@ -220,16 +227,20 @@ func (v *View) Member(role Role, id string) (Member, bool) {
 	return v.Members[i], true
 }
 
-// TestMetaUpdateSpreads to the others.
+// TestMetaUpdateSpreads checks that updated metadata reaches another member.
 func TestMetaUpdateSpreads(t *testing.T) {
 	a, b, _ := startThreeNodes(t)
 	if err := b.Update(func(f *Facts) { f.Peer = "elsewhere:8402" }); err != nil {
 		t.Fatal(err)
 	}
-	a.waitForView("where b is", func(v *View) bool { m, _ := v.Member(Node, "b"); return m.Peer == "elsewhere:8402" && m.State == Alive })
+	a.waitForView("the new address of b", func(v *View) bool {
+		m, _ := v.Member(Node, "b")
+		return m.Peer == "elsewhere:8402" && m.State == Alive
+	})
 }
 
-// TestMovedNodeIsFound at its new address before the old one is considered dead.
+// TestMovedNodeIsFound checks that a restarted node is found at its new address before its old process is
+// considered dead.
 func TestMovedNodeIsFound(t *testing.T) {
 	a, b, c := startThreeNodes(t)
 	old := c.Addr()
@@ -246,12 +257,16 @@ func TestMovedNodeIsFound(t *testing.T) {
 	a.waitForView("that all are there", exactlyAlive("a", "b", "c"))
 }
 
-// TestNodeOutlivesItsCopy: a second process with its id starts later, at another address, and ends.
+// TestNodeOutlivesItsCopy starts and stops a second process with a node's ID. The original node must then return to
+// the view.
 func TestNodeOutlivesItsCopy(t *testing.T) {
 	a, b, c := startThreeNodes(t)
 	second := startMember(t, nodeConfig("c", b.Addr()))
 	at := func(addr string) func(*View) bool {
-		return func(v *View) bool { m, _ := v.Member(Node, "c"); return m.State == Alive && m.Gossip == addr }
+		return func(v *View) bool {
+			m, _ := v.Member(Node, "c")
+			return m.State == Alive && m.Gossip == addr
+		}
 	}
 	a.waitForView("the copy", at(second.Addr()))
 	if err := second.Close(); err != nil {
@@ -262,7 +277,7 @@ func TestNodeOutlivesItsCopy(t *testing.T) {
 	}
 }
 
-// TestDeadNodeIsTriedAgain by the others, although it knows none of them.
+// TestDeadNodeIsTriedAgain checks that the other members reconnect to a restarted node that has no seeds.
 func TestDeadNodeIsTriedAgain(t *testing.T) {
 	a, b, c := startThreeNodes(t)
 	at := c.Addr()
@@ -278,7 +293,8 @@ func TestDeadNodeIsTriedAgain(t *testing.T) {
 	}
 }
 
-// TestForeignMembersAreRejected with an error that names the difference, and without effect.
+// TestForeignMembersAreRejected checks that a member that does not belong to the cluster logs the reason for its
+// rejection, and does not affect any view.
 func TestForeignMembersAreRejected(t *testing.T) {
 	a, b, c := startThreeNodes(t)
 	twin := nodeConfig("c", a.Addr())
@@ -289,8 +305,8 @@ func TestForeignMembersAreRejected(t *testing.T) {
 	unknown.Nodes = nil
 	differs := nodeConfig("b", a.Addr())
 	differs.Facts.Fingerprint, differs.Nodes = "16 shards", nil
-	sealed := nodeConfig("b", a.Addr())
-	sealed.Keys = keysOf(t, newKey())
+	encrypted := nodeConfig("b", a.Addr())
+	encrypted.Keys = keysOf(t, newKey())
 	for _, tt := range []struct {
 		cfg  Config
 		want string
@@ -299,7 +315,7 @@ func TestForeignMembersAreRejected(t *testing.T) {
 		{other, "it belongs to cluster " + testClusterID + ", not to cluster " + other.Cluster},
 		{unknown, `node \"d\" is not a cluster member`},
 		{differs, `node \"b\" has 16 shards, but the cluster has 3 shards`},
-		{sealed, "use the same --gossip-key-file on all members"},
+		{encrypted, "use the same --gossip-key-file on all members"},
 	} {
 		p := startMember(t, tt.cfg)
 		deadline := time.After(waitTimeout)
@@ -308,35 +324,35 @@ func TestForeignMembersAreRejected(t *testing.T) {
 			select {
 			case <-tick.C:
 			case <-deadline:
-				t.Fatalf("nobody says %q:\n%s", tt.want, p.log)
+				t.Fatalf("timed out waiting for the log to contain %q:\n%s", tt.want, p.log)
 			}
 		}
 		tick.Stop()
 		if !exactlyAlive(p.cfg.Facts.ID)(p.View()) {
-			t.Errorf("%s: it sees %+v", tt.want, p.View())
+			t.Errorf("%s: the rejected member sees %+v, want only itself", tt.want, p.View())
 		}
 		p.crash()
 	}
 	for _, p := range []*testMember{a, b, c} {
 		if !exactlyAlive("a", "b", "c")(p.View()) {
-			t.Errorf("%s sees %+v", p.name, p.View())
+			t.Errorf("%s sees %+v, want exactly a, b and c", p.name, p.View())
 		}
 		for _, m := range p.View().Members {
 			if m.Incarnation != "inc-"+m.ID || m.Fingerprint != "3 shards" {
-				t.Errorf("%s took in %+v", p.name, m)
+				t.Errorf("%s accepted %+v, want only the original nodes", p.name, m)
 			}
 		}
 	}
 }
 
-// TestDiscoverErrors with the addresses.
+// TestDiscoverErrors checks that DiscoverClusterID explains what is wrong with the addresses.
 func TestDiscoverErrors(t *testing.T) {
 	a := startMember(t, nodeConfig("a"))
 	cfg := nodeConfig("b")
 	cfg.Cluster = strings.Repeat("f", 32)
 	b := startMember(t, cfg)
 	if _, err := Discover(t.Context(), []string{a.Addr(), b.Addr()}); err == nil || !strings.Contains(err.Error(), "belong to different clusters") {
-		t.Errorf("two clusters: %v", err)
+		t.Errorf("discovery of two clusters returned %v, want an error about different clusters", err)
 	}
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -351,13 +367,13 @@ func TestDiscoverErrors(t *testing.T) {
 	}()
 	for addr, want := range map[string]string{l.Addr().String(): "no response from the gossip port", "no-such-host.invalid:1": "no-such-host.invalid", "port": "missing port"} {
 		if _, err := Discover(t.Context(), []string{addr}); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", addr, err)
+			t.Errorf("discovery at %s returned %v, want an error containing %q", addr, err, want)
 		}
 	}
 }
 
-// TestHandshakeErrorWhenServerCloses covers servers that close the connection, sometimes between
-// two writes of a greeting.
+// TestHandshakeErrorWhenServerCloses covers a server that closes the connection, sometimes between two writes of
+// the handshake.
 func TestHandshakeErrorWhenServerCloses(t *testing.T) {
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -367,19 +383,20 @@ func TestHandshakeErrorWhenServerCloses(t *testing.T) {
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			_, _ = io.ReadFull(c, make([]byte, len(handshakeMagic)))
-			_ = c.(*net.TCPConn).SetLinger(0) // a reset discards unread data
+			_ = c.(*net.TCPConn).SetLinger(0) // A reset discards unread data.
 			_ = c.Close()
 		}
 	}()
 	for range 500 {
 		_, err := dialHandshake(t.Context(), l.Addr().String(), handshakeMessage{})
 		if err == nil || !strings.Contains(err.Error(), "no response from the gossip port") || strings.Contains(err.Error(), "->") {
-			t.Fatal(err) // also when it names its own port, which differs each time
+			t.Fatalf("dialHandshake returned %v, want a no-response error without the local port", err)
 		}
 	}
 }
 
-// TestKeysRotate while members communicate; one without a key is ignored.
+// TestKeysRotate rotates the key while members communicate. It also checks that the primary key cannot be removed,
+// and that an unknown key cannot become the primary.
 func TestKeysRotate(t *testing.T) {
 	first, second := newKey(), newKey()
 	var all []*testMember
@@ -406,21 +423,21 @@ func TestKeysRotate(t *testing.T) {
 		}
 	}
 	all[2].Lead(Claim{Shard: 7, Term: 1})
-	all[0].waitForView("news under the new key", func(v *View) bool { return len(v.Leaders) == 1 })
+	all[0].waitForView("a claim that was sent with the new key", func(v *View) bool { return len(v.Leaders) == 1 })
 	if err := all[0].cfg.Keys.Remove(second); err == nil {
-		t.Error("the key in use was removed")
+		t.Error("removing the primary key succeeded, want an error")
 	}
 	if err := all[0].cfg.Keys.Use(first); err == nil {
-		t.Error("a key that nobody has is used")
+		t.Error("switching to a removed key succeeded, want an error")
 	}
 }
 
-// TestGarbageIsCounted and has no effect, with and without a key.
+// TestGarbageIsCounted checks that invalid traffic is counted and has no other effect, with and without encryption.
 func TestGarbageIsCounted(t *testing.T) {
-	for _, sealed := range []bool{false, true} {
-		t.Run(fmt.Sprint("sealed=", sealed), func(t *testing.T) {
+	for _, encrypted := range []bool{false, true} {
+		t.Run(fmt.Sprint("sealed=", encrypted), func(t *testing.T) {
 			cfg := nodeConfig("a")
-			if sealed {
+			if encrypted {
 				cfg.Keys = keysOf(t, newKey())
 			}
 			a := startMember(t, cfg)
@@ -429,16 +446,16 @@ func TestGarbageIsCounted(t *testing.T) {
 			b := startMember(t, cfg)
 			a.waitForView("b", exactlyAlive("a", "b"))
 			sendGarbage(t, a.Addr())
-			b.Lead(Claim{Shard: 1, Term: 1}) // still connected after all of it
-			a.waitForView("what b says", func(v *View) bool { return len(v.Leaders) == 1 })
+			b.Lead(Claim{Shard: 1, Term: 1}) // The members must still be connected.
+			a.waitForView("the claim of b", func(v *View) bool { return len(v.Leaders) == 1 })
 			if !exactlyAlive("a", "b")(a.View()) {
-				t.Errorf("it sees %+v", a.View())
+				t.Errorf("a sees %+v, want exactly a and b", a.View())
 			}
 			if n := countRejections(t, a); n < 50 {
-				t.Errorf("%v were counted", n)
+				t.Errorf("%v rejections were counted, want at least 50", n)
 			}
 			if n := testutil.ToFloat64(a.metrics.rejected.WithLabelValues(rejectedOversize)); n == 0 {
-				t.Error("no packet counted as too large")
+				t.Error("no packet was counted as oversize, want at least one")
 			}
 		})
 	}
@@ -455,7 +472,7 @@ func sendGarbage(t *testing.T, addr string) {
 	defer udp.Close()
 	label := append([]byte{244, byte(len(testClusterID))}, testClusterID...)
 	for i := range 200 {
-		b := make([]byte, 1+i*i) // up to 39 KiB
+		b := make([]byte, 1+i*i) // Up to 39 KiB.
 		_, _ = rand.Read(b)
 		if i%2 == 0 {
 			b = append(slices.Clone(label), b...)
@@ -473,7 +490,7 @@ func sendGarbage(t *testing.T, addr string) {
 		case 0:
 			b = append([]byte(handshakeMagic), b...)
 		case 1:
-			b = append([]byte(handshakeMagic), 0xff, 0xff) // an invalid length
+			b = append([]byte(handshakeMagic), 0xff, 0xff) // An invalid length.
 		case 2:
 			b = append(slices.Clone(label), b...)
 		}
@@ -496,14 +513,17 @@ func countRejections(t *testing.T, p *testMember) float64 {
 	for n := count(); sleep.For(ctx, 200*time.Millisecond); {
 		if next := count(); next > 0 && next == n {
 			return n
-		} else if n = next; ctx.Err() != nil {
+		} else {
+			n = next
+		}
+		if ctx.Err() != nil {
 			break
 		}
 	}
 	return count()
 }
 
-// TestNetworksThatAreNotAllowed are ignored.
+// TestNetworksThatAreNotAllowed checks that a connection from outside the allowed networks is dropped and counted.
 func TestNetworksThatAreNotAllowed(t *testing.T) {
 	cfg := nodeConfig("a")
 	cfg.Allow = []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}
@@ -511,14 +531,14 @@ func TestNetworksThatAreNotAllowed(t *testing.T) {
 	a := startMember(t, cfg)
 	addr := fmt.Sprintf("127.0.0.1:%d", a.transport.addr().Port)
 	if _, err := Discover(t.Context(), []string{addr}); err == nil {
-		t.Error("it answers a greeting from elsewhere")
+		t.Error("a handshake from outside the allowed networks succeeded, want an error")
 	}
 	if n := testutil.ToFloat64(a.metrics.rejected.WithLabelValues(rejectedNetwork)); n == 0 {
-		t.Error("nothing was counted")
+		t.Error("no rejection was counted, want at least one")
 	}
 }
 
-// TestInvalidConfigIsRejected are rejected.
+// TestInvalidConfigIsRejected checks the errors of Start for invalid configurations.
 func TestInvalidConfigIsRejected(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"a cluster ID":           func(c *Config) { c.Cluster = "" },
@@ -532,7 +552,7 @@ func TestInvalidConfigIsRejected(t *testing.T) {
 		defer cfg.Port.Close()
 		change(&cfg)
 		if _, err := Start(cfg); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", want, err)
+			t.Errorf("Start returned %v, want an error containing %q", err, want)
 		}
 	}
 }
@@ -560,7 +580,7 @@ func keysOf(t *testing.T, keys ...[]byte) *Keys {
 	return k
 }
 
-// TestKeyFiles: the error for an invalid file says what is wrong.
+// TestKeyFiles checks that the error for an invalid key file says what is wrong.
 func TestKeyFiles(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string, mode os.FileMode) string {
@@ -578,13 +598,12 @@ func TestKeyFiles(t *testing.T) {
 		"line 2: invalid key": write("short", good+"\nYWJj\n", 0o600),
 	} {
 		if _, err := ReadKeys(path); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", want, err)
+			t.Errorf("ReadKeys returned %v, want an error containing %q", err, want)
 		}
 	}
 }
 
-// TestAddrNeedsNoLock asks for the address while memberlist calls back, as an update that names it may
-// have to.
+// TestAddrNeedsNoLock calls Addr from a memberlist callback during an update, which must not deadlock.
 func TestAddrNeedsNoLock(t *testing.T) {
 	cfg := nodeConfig("a")
 	var started atomic.Pointer[testMember]
@@ -604,6 +623,6 @@ func TestAddrNeedsNoLock(t *testing.T) {
 			t.Error(err)
 		}
 	case <-time.After(waitTimeout):
-		t.Fatal("the update waits for itself")
+		t.Fatal("the metadata update is deadlocked, want it to return")
 	}
 }

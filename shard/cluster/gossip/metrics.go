@@ -35,8 +35,8 @@ func joinResult(err error) string {
 }
 
 type metrics struct {
-	rejected *prometheus.CounterVec // by reason
-	joins    *prometheus.CounterVec // by result
+	rejected *prometheus.CounterVec // Labeled by reason.
+	joins    *prometheus.CounterVec // Labeled by result.
 }
 
 func newMetrics(r prometheus.Registerer, view func() *View) *metrics {

@@ -22,11 +22,11 @@ type recordingProxy struct {
 	done    sync.WaitGroup
 
 	mu              sync.Mutex
-	recordedPackets [][]byte // packets
-	recordedStreams [][]byte // data of the calling side, per connection
+	recordedPackets [][]byte
+	recordedStreams [][]byte // The client's data on each connection.
 }
 
-// newRecordingProxy opens a port, TCP and UDP. open must set its target before it is used.
+// newRecordingProxy opens a TCP and UDP port. Call open to set the target before the proxy is used.
 func newRecordingProxy(t *testing.T) *recordingProxy {
 	t.Helper()
 	var lc net.ListenConfig
@@ -41,7 +41,7 @@ func newRecordingProxy(t *testing.T) *recordingProxy {
 	return &recordingProxy{t: t, packets: p, streams: l}
 }
 
-// open starts to forward.
+// open starts to forward traffic to the address to.
 func (w *recordingProxy) open(to string) {
 	w.to = to
 	w.done.Go(w.forwardPackets)
@@ -119,7 +119,7 @@ func (r *recorder) bytes() []byte {
 	return slices.Clone(r.all)
 }
 
-// replay sends everything recorded again, many times.
+// replay sends all recorded traffic to the target again, the given number of times.
 func (w *recordingProxy) replay(times int) (packets, streams int) {
 	w.t.Helper()
 	w.mu.Lock()
@@ -153,12 +153,12 @@ func (w *recordingProxy) replay(times int) (packets, streams int) {
 // leads and leaves, and replays it. Dead members must stay dead, newer terms must stay, and
 // memory must not grow.
 func TestReplayedBytesChangeNothing(t *testing.T) {
-	for _, sealed := range []bool{false, true} {
-		t.Run(fmt.Sprint("sealed=", sealed), func(t *testing.T) {
+	for _, encrypted := range []bool{false, true} {
+		t.Run(fmt.Sprint("sealed=", encrypted), func(t *testing.T) {
 			w := newRecordingProxy(t)
 			cfg := nodeConfig("a")
 			cfg.Advertise = w.streams.Addr().String()
-			if sealed {
+			if encrypted {
 				cfg.Keys = keysOf(t, newKey())
 			}
 			a := startMember(t, cfg)
@@ -181,29 +181,30 @@ func TestReplayedBytesChangeNothing(t *testing.T) {
 			before := heapBytes()
 			packets, streams := w.replay(200)
 			if packets < 1000 || streams < 200 {
-				t.Errorf("only %d packets and %d connections were replayed", packets, streams)
+				t.Errorf("%d packets and %d connections were replayed, want at least 1,000 and 200", packets, streams)
 			}
 			b.Lead(Claim{Shard: 2, Term: 1})
-			a.waitForView("what b says after it", func(v *View) bool { return len(v.Leaders) == 2 })
+			a.waitForView("a claim that b sends after the replay", func(v *View) bool { return len(v.Leaders) == 2 })
 			if v := a.View(); !leads(v) || !nodeInState("c", Dead)(v) || !nodeInState("b", Alive)(v) {
-				t.Errorf("it sees %+v", v)
+				t.Errorf("a sees %+v, want b alive and leading, and c dead", v)
 			}
-			// With 64 KiB for each packet that waits it would be 60 MB, for a moment.
+			// If each queued packet kept a 64 KiB buffer, the heap would briefly grow by 60 MB.
 			if after := heapBytes(); after > before+32<<20 {
-				t.Errorf("%d bytes in memory before %d packets and %d connections, %d after", before, packets, streams, after)
+				t.Errorf("the heap had %d bytes before %d packets and %d connections, and %d after, want at most 32 MiB more",
+					before, packets, streams, after)
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 			defer cancel()
 			for heapBytes() > before+4<<20 {
 				if !sleep.For(ctx, testTiming.Gossip) {
-					t.Fatalf("%d bytes in memory before, and %d remain", before, heapBytes())
+					t.Fatalf("the heap had %d bytes before the replay and still has %d, want at most 4 MiB more", before, heapBytes())
 				}
 			}
 		})
 	}
 }
 
-// heapBytes is how many bytes are in use.
+// heapBytes returns the size of the live heap.
 func heapBytes() uint64 {
 	runtime.GC()
 	var m runtime.MemStats

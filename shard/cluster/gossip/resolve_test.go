@@ -12,7 +12,7 @@ import (
 	"stockade/internal/sleep"
 )
 
-// testNameServer is this process's name server.
+// testNameServer resolves all host names in this test process.
 var testNameServer nameServer
 
 // TestMain configures the name server before anything resolves a name.
@@ -30,8 +30,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// nameServer answers queries for the IPv4 address of names under stockade.test
-// with the current address, and others with nothing.
+// nameServer is a DNS server that resolves names under stockade.test to its current IPv4 address. Other queries get
+// an empty response.
 type nameServer struct {
 	conn    net.PacketConn
 	address atomic.Pointer[[4]byte]
@@ -66,10 +66,9 @@ func (s *nameServer) serve() {
 	}
 }
 
-// TestNamesAreLookedUpAgain: a member is found after its address in the DNS has
-// changed.
+// TestNamesAreLookedUpAgain checks that a seed is found after its DNS record has changed.
 func TestNamesAreLookedUpAgain(t *testing.T) {
-	testNameServer.address.Store(&[4]byte{127, 0, 0, 9}) // no member is there
+	testNameServer.address.Store(&[4]byte{127, 0, 0, 9}) // No member is at this address.
 	a := startMember(t, nodeConfig("a"))
 	_, port, err := net.SplitHostPort(a.Addr())
 	if err != nil {
@@ -79,13 +78,14 @@ func TestNamesAreLookedUpAgain(t *testing.T) {
 	b.waitForView("itself", exactlyAlive("b"))
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	for before := testNameServer.queries.Load(); testNameServer.queries.Load() < before+4; { // until the second attempt
+	// Wait for the second attempt.
+	for before := testNameServer.queries.Load(); testNameServer.queries.Load() < before+4; {
 		if !sleep.For(ctx, testTiming.Gossip) {
-			t.Fatalf("the name is not looked up again; its log:\n%s", b.log)
+			t.Fatalf("the name was not looked up again, want a second attempt; the log is:\n%s", b.log)
 		}
 	}
 	if !exactlyAlive("b")(b.View()) {
-		t.Fatalf("it sees %+v", b.View())
+		t.Fatalf("b sees %+v, want only itself", b.View())
 	}
 	testNameServer.address.Store(&[4]byte{127, 0, 0, 1})
 	b.waitForView("a", exactlyAlive("a", "b"))

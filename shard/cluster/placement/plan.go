@@ -91,9 +91,10 @@ func (p *planner) addReplica(s int, name string) {
 // load.
 func (p *planner) bestNewHost(s int) string {
 	free := slices.DeleteFunc(slices.Clone(p.names), func(n string) bool { return slices.Contains(p.table[s], n) })
+	pairsWith := func(node string) int { return p.sameZonePairs(append(slices.Clone(p.table[s]), node)) }
 	return slices.MinFunc(free, func(a, b string) int {
 		return cmp.Or(
-			cmp.Compare(p.sameZonePairs(append(slices.Clone(p.table[s]), a)), p.sameZonePairs(append(slices.Clone(p.table[s]), b))),
+			cmp.Compare(pairsWith(a), pairsWith(b)),
 			cmp.Compare(p.load[a], p.load[b]),
 			cmp.Compare(a, b))
 	})

@@ -9,8 +9,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A cluster lives through nodes that come and go. After each change every shard has its replicas on
-// different nodes that are there, loads and leaders are even, zones are used, and little has moved.
+// TestPlanAfterRandomMemberChanges adds and removes random nodes. After each change, the replicas of every shard
+// must be on distinct existing nodes and spread over the zones. Replicas and leaders must be balanced, and few
+// replicas may move.
 func TestPlanAfterRandomMemberChanges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		shards := rapid.IntRange(1, 20).Draw(t, "shards")
@@ -32,10 +33,10 @@ func TestPlanAfterRandomMemberChanges(t *testing.T) {
 			checkTable(t, next, nodes, zones)
 			again, err := Plan(slices.Collect(maps.Values(nodes)), 3, next)
 			if err != nil || fmt.Sprint(again) != fmt.Sprint(next) {
-				t.Fatalf("a plan is no end: %v became %v, %v", next, again, err)
+				t.Fatalf("planning again changed %v to %v (error %v), want no change", next, again, err)
 			}
-			if moved, most := countMovedReplicas(table, next), 3*shards/len(nodes)+3; i > 0 && zones == 0 && moved > most {
-				t.Fatalf("%d replicas moved, %d are enough: %v became %v", moved, most, table, next)
+			if moved, maxMoved := countMovedReplicas(table, next), 3*shards/len(nodes)+3; i > 0 && zones == 0 && moved > maxMoved {
+				t.Fatalf("%d replicas moved, want at most %d: %v became %v", moved, maxMoved, table, next)
 			}
 			table = next
 		}
@@ -52,37 +53,37 @@ func newNode(i, zones int) Node {
 
 func checkTable(t *rapid.T, table Table, nodes map[string]Node, zones int) {
 	load, leads := make(map[string]int), make(map[string]int)
-	there := make(map[string]bool)
+	allZones := make(map[string]bool)
 	for _, n := range nodes {
-		there[n.Zone] = true
+		allZones[n.Zone] = true
 	}
 	for s, hosts := range table {
 		used := make(map[string]bool)
 		for _, h := range hosts {
 			if _, ok := nodes[h]; !ok {
-				t.Fatalf("shard %d is on %s, which is gone", s, h)
+				t.Fatalf("shard %d is on the removed node %s, want only existing nodes", s, h)
 			}
 			load[h]++
 			used[nodes[h].Zone] = true
 		}
 		leads[hosts[0]]++
 		if len(slices.Compact(slices.Sorted(slices.Values(hosts)))) != 3 {
-			t.Fatalf("shard %d is on %v", s, hosts)
+			t.Fatalf("shard %d is on %v, want 3 distinct nodes", s, hosts)
 		}
-		if zones > 0 && len(used) < min(3, len(there)) {
-			t.Fatalf("shard %d is on %v, in %d of %d zones", s, hosts, len(used), len(there))
+		if zones > 0 && len(used) < min(3, len(allZones)) {
+			t.Fatalf("shard %d is on %v, in %d of %d zones, want as many zones as possible", s, hosts, len(used), len(allZones))
 		}
 	}
 	if zones > 0 {
-		return // zones go before an even load
+		return // Zones take priority over balance.
 	}
 	names := slices.Collect(maps.Keys(nodes))
 	if imbalance(names, load) > 1 || imbalance(names, leads) > 1 {
-		t.Fatalf("loads %v and leaders %v are uneven: %v", load, leads, table)
+		t.Fatalf("the loads are %v and the leaders %v in %v, want differences of at most 1", load, leads, table)
 	}
 }
 
-// countMovedReplicas counts the replicas that are new in a table.
+// countMovedReplicas returns the number of replicas in after that are not in before.
 func countMovedReplicas(before, after Table) (n int) {
 	for s := range after {
 		for _, h := range after[s] {
@@ -94,8 +95,8 @@ func countMovedReplicas(before, after Table) (n int) {
 	return n
 }
 
-// A group gets from any hosts to any others, one change at a time, with a leader that may be lost
-// at each step, and never has fewer voters than it began with.
+// TestNextActionConverges checks that a group gets from any hosts to any others, even if the leader changes at
+// every step, and that it never has fewer voters than at the start.
 func TestNextActionConverges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := []string{"a", "b", "c", "d", "e", "f"}
@@ -107,36 +108,37 @@ func TestNextActionConverges(t *testing.T) {
 		leader := have[0].Name
 		for range 30 {
 			if voters := countVoters(have); voters < 3 || voters > 4 {
-				t.Fatalf("%d voters: %v", voters, have)
+				t.Fatalf("the group has %d voters in %v, want 3 or 4", voters, have)
 			}
-			action, who := Next(have, want, leader)
-			i := slices.IndexFunc(have, func(s Server) bool { return s.Name == who })
+			action, server := Next(have, want, leader)
+			i := slices.IndexFunc(have, func(s Server) bool { return s.Name == server })
 			switch action {
 			case Learn:
-				have = append(have, Server{Name: who})
+				have = append(have, Server{Name: server})
 			case Promote:
 				have[i].Voter = true
 			case Remove:
-				if who == leader {
-					t.Fatal("the leader removes itself")
+				if server == leader {
+					t.Fatal("the leader removes itself, want it to transfer leadership first")
 				}
 				have = slices.Delete(have, i, i+1)
 			case HandOver:
-				leader = who
+				leader = server
 			case Wait:
-				if who == "" {
+				if server == "" {
 					if len(have) != 3 || slices.ContainsFunc(have, func(s Server) bool { return !s.Voter || !slices.Contains(want, s.Name) }) {
-						t.Fatalf("it ends with %v, not with %v", have, want)
+						t.Fatalf("the group ends as %v, want the voters %v", have, want)
 					}
 					return
 				}
 				have[i].CaughtUp = true
 			}
-			if voters := slices.DeleteFunc(slices.Clone(have), func(s Server) bool { return !s.Voter }); rapid.Bool().Draw(t, "the leader is lost") {
+			voters := slices.DeleteFunc(slices.Clone(have), func(s Server) bool { return !s.Voter })
+			if rapid.Bool().Draw(t, "the leader is lost") {
 				leader = rapid.SampledFrom(voters).Draw(t, "next").Name
 			}
 		}
-		t.Fatalf("no end: %v, want %v", have, want)
+		t.Fatalf("the group is %v after 30 steps, want %v", have, want)
 	})
 }
 
@@ -149,7 +151,7 @@ func countVoters(all []Server) (n int) {
 	return n
 }
 
-// imbalance is the difference between the largest and the smallest count.
+// imbalance returns the difference between the largest and the smallest count.
 func imbalance(nodes []string, counts map[string]int) int {
 	low, high := counts[nodes[0]], counts[nodes[0]]
 	for _, n := range nodes {
