@@ -54,18 +54,18 @@ const (
 // Reload.
 type Certs struct {
 	dir string
-	// plain has connections without TLS accepted too, and tried; see Open.
-	plain bool
-	now   atomic.Pointer[loaded]
+	// allowPlaintext has connections without TLS accepted too, and tried; see Open.
+	allowPlaintext bool
+	current        atomic.Pointer[certSet]
 }
 
-// loaded is what the files had when they were read.
-type loaded struct {
-	files   []byte // all of them, to notice changes
-	ends    time.Time
-	roots   *x509.CertPool
-	own     tls.Certificate
-	servers [kinds]*tls.Config
+// certSet is what the files had when they were read.
+type certSet struct {
+	rawFiles       []byte // all of them, to notice changes
+	earliestExpiry time.Time
+	roots          *x509.CertPool
+	own            tls.Certificate
+	serverConfigs  [numPortKinds]*tls.Config
 }
 
 // Kind is what a port is for.
@@ -77,13 +77,13 @@ const (
 	// HTTP is for clients, which may have one.
 	HTTP
 
-	kinds
+	numPortKinds
 )
 
 // Open reads a directory. With plain, connections without TLS are accepted too, and tried with nodes
 // that don't know TLS yet.
-func Open(dir string, plain bool) (*Certs, error) {
-	c := &Certs{dir: dir, plain: plain}
+func Open(dir string, allowPlaintext bool) (*Certs, error) {
+	c := &Certs{dir: dir, allowPlaintext: allowPlaintext}
 	if _, err := c.Reload(); err != nil {
 		return nil, err
 	}
@@ -91,10 +91,10 @@ func Open(dir string, plain bool) (*Certs, error) {
 }
 
 // Plain reports whether connections without TLS are accepted too.
-func (c *Certs) Plain() bool { return c != nil && c.plain }
+func (c *Certs) Plain() bool { return c != nil && c.allowPlaintext }
 
 // Ends is when the first of the certificates ends.
-func (c *Certs) Ends() time.Time { return c.now.Load().ends }
+func (c *Certs) Ends() time.Time { return c.current.Load().earliestExpiry }
 
 // ErrEnded says what to do when Ended.
 var ErrEnded = errors.New("a certificate has expired, or this machine's clock is wrong: create new certificates with stockade certs create, and copy them to each machine")
@@ -110,7 +110,7 @@ func (c *Certs) Covers(host string) (err error) {
 	if c == nil {
 		return nil
 	}
-	for _, cert := range c.now.Load().servers[HTTP].Certificates {
+	for _, cert := range c.current.Load().serverConfigs[HTTP].Certificates {
 		if err = cert.Leaf.VerifyHostname(host); err == nil {
 			return nil
 		}
@@ -126,28 +126,28 @@ func (c *Certs) Reload() (changed bool, err error) {
 		return false, err
 	}
 	all := bytes.Join(files, []byte{0})
-	if old := c.now.Load(); old != nil && bytes.Equal(old.files, all) {
+	if old := c.current.Load(); old != nil && bytes.Equal(old.rawFiles, all) {
 		return false, nil
 	}
-	next := &loaded{files: all}
+	next := &certSet{rawFiles: all}
 	if err := next.load(files); err != nil {
 		return false, fmt.Errorf("cannot use the certificates in %s: %w", c.dir, err)
 	}
-	c.now.Store(next)
+	c.current.Store(next)
 	return true, nil
 }
 
 // load sets everything from the files, in the order of Reload.
-func (l *loaded) load(files [][]byte) error {
-	authorities, err := parseAll(files[0])
+func (l *certSet) load(files [][]byte) error {
+	authorities, err := parseCertificates(files[0])
 	if err != nil {
 		return fmt.Errorf("%s: %w", authorityFile, err)
 	}
-	l.roots = poolOf(authorities)
-	if l.own, err = keyPair(files[1:3], certFile, keyFile); err != nil {
+	l.roots = newCertPool(authorities)
+	if l.own, err = parseKeyPair(files[1:3], certFile, keyFile); err != nil {
 		return err
 	}
-	if err := verify(l.own, l.roots); Ended(err) {
+	if err := verifyChain(l.own, l.roots); Ended(err) {
 		return fmt.Errorf("%s: %w (%w)", certFile, ErrEnded, err)
 	} else if err != nil {
 		return fmt.Errorf("%s is not a valid certificate for this cluster: %w", certFile, err)
@@ -155,16 +155,16 @@ func (l *loaded) load(files [][]byte) error {
 	all := append([]*x509.Certificate{l.own.Leaf}, authorities...)
 	presented := []tls.Certificate{l.own}
 	if len(files[3])+len(files[4]) > 0 {
-		public, err := keyPair(files[3:], httpCertFile, httpKeyFile)
+		public, err := parseKeyPair(files[3:], httpCertFile, httpKeyFile)
 		if err != nil {
 			return err
 		}
 		all, presented = append(all, public.Leaf), append(presented, public)
 	}
-	l.ends = slices.MinFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
-	l.servers = [kinds]*tls.Config{
-		Peers: l.config(func(t *tls.Config) { t.ClientAuth = tls.RequireAndVerifyClientCert }),
-		HTTP: l.config(func(t *tls.Config) {
+	l.earliestExpiry = slices.MinFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
+	l.serverConfigs = [numPortKinds]*tls.Config{
+		Peers: l.tlsConfig(func(t *tls.Config) { t.ClientAuth = tls.RequireAndVerifyClientCert }),
+		HTTP: l.tlsConfig(func(t *tls.Config) {
 			// Of several certificates the first one that is valid for the name is presented, else the first.
 			t.Certificates = presented
 			t.ClientAuth, t.MinVersion = tls.VerifyClientCertIfGiven, tls.VersionTLS12
@@ -174,8 +174,8 @@ func (l *loaded) load(files [][]byte) error {
 	return nil
 }
 
-// config is what all connections of a member have in common, with a change.
-func (l *loaded) config(change func(*tls.Config)) *tls.Config {
+// tlsConfig is what all connections of a member have in common, with a change.
+func (l *certSet) tlsConfig(change func(*tls.Config)) *tls.Config {
 	t := &tls.Config{
 		Certificates: []tls.Certificate{l.own}, RootCAs: l.roots, ClientCAs: l.roots,
 		MinVersion: tls.VersionTLS13,
@@ -195,7 +195,7 @@ func ForClient(dir string) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	authorities, err := parseAll(files[0])
+	authorities, err := parseCertificates(files[0])
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, authorityFile), err)
 	}
@@ -210,7 +210,7 @@ func ForClient(dir string) (*tls.Config, error) {
 	if len(files[1])+len(files[2]) == 0 {
 		return t, nil
 	}
-	own, err := keyPair(files[1:], certFile, keyFile)
+	own, err := parseKeyPair(files[1:], certFile, keyFile)
 	if err != nil {
 		return nil, fmt.Errorf("cannot use the certificate in %s: %w", dir, err)
 	}
@@ -234,7 +234,7 @@ func Unproven(c net.Conn) bool {
 	return plain
 }
 
-var errOthersRead = errors.New("the file is world-readable: run chmod 600 on it")
+var errWorldReadable = errors.New("the file is world-readable: run chmod 600 on it")
 
 // readFiles reads files of a directory. Only the first one must be there. Keys must not be readable by
 // everybody; by a group they may, because Kubernetes mounts secrets so.
@@ -248,7 +248,7 @@ func readFiles(dir string, names ...string) (files [][]byte, err error) {
 		if err == nil && len(b) > 0 && strings.HasSuffix(name, ".key") {
 			info, statErr := os.Stat(path)
 			if err = statErr; err == nil && info.Mode().Perm()&0o007 != 0 {
-				err = fmt.Errorf("%s: %w", path, errOthersRead)
+				err = fmt.Errorf("%s: %w", path, errWorldReadable)
 			}
 		}
 		if err != nil {
@@ -259,8 +259,8 @@ func readFiles(dir string, names ...string) (files [][]byte, err error) {
 	return files, nil
 }
 
-// keyPair is the certificate in the first file, with its key in the second one.
-func keyPair(files [][]byte, names ...string) (tls.Certificate, error) {
+// parseKeyPair is the certificate in the first file, with its key in the second one.
+func parseKeyPair(files [][]byte, names ...string) (tls.Certificate, error) {
 	for i, name := range names {
 		if len(files[i]) == 0 {
 			return tls.Certificate{}, fmt.Errorf("%s is missing or empty", name)
@@ -273,8 +273,8 @@ func keyPair(files [][]byte, names ...string) (tls.Certificate, error) {
 	return pair, err
 }
 
-// parseAll reads the certificates of a file, at least one.
-func parseAll(text []byte) (all []*x509.Certificate, err error) {
+// parseCertificates reads the certificates of a file, at least one.
+func parseCertificates(text []byte) (all []*x509.Certificate, err error) {
 	for {
 		var block *pem.Block
 		block, text = pem.Decode(text)
@@ -293,7 +293,7 @@ func parseAll(text []byte) (all []*x509.Certificate, err error) {
 	return all, nil
 }
 
-func poolOf(all []*x509.Certificate) *x509.CertPool {
+func newCertPool(all []*x509.Certificate) *x509.CertPool {
 	pool := x509.NewCertPool()
 	for _, cert := range all {
 		pool.AddCert(cert)
@@ -301,18 +301,18 @@ func poolOf(all []*x509.Certificate) *x509.CertPool {
 	return pool
 }
 
-// verify checks that a certificate is one of the authorities', for both sides of a connection.
-func verify(own tls.Certificate, roots *x509.CertPool) error {
-	between := x509.NewCertPool()
+// verifyChain checks that a certificate is one of the authorities', for both sides of a connection.
+func verifyChain(own tls.Certificate, roots *x509.CertPool) error {
+	intermediates := x509.NewCertPool()
 	for _, der := range own.Certificate[1:] {
 		cert, err := x509.ParseCertificate(der)
 		if err != nil {
 			return err
 		}
-		between.AddCert(cert)
+		intermediates.AddCert(cert)
 	}
 	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		_, err := own.Leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{use}})
+		_, err := own.Leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{use}})
 		if err != nil {
 			return err
 		}

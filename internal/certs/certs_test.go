@@ -129,7 +129,7 @@ func TestWhoIsLetIn(t *testing.T) {
 		}{
 			{who: "a node", from: open(t, ours, "a"), to: "b", is: "a", isNot: "b"},
 			{who: "a router", from: open(t, ours, "r"), to: "b", isNot: "r"},
-			{who: "a member of a set", from: open(t, ours, anyNodeName), to: "b", is: "c", isNot: ""},
+			{who: "a member of a set", from: open(t, ours, anyNodeDir), to: "b", is: "c", isNot: ""},
 			{who: "a node that looks for another one", from: open(t, ours, "a"), to: "c", wrong: "is node c"},
 			{who: "a node that looks for a router", from: open(t, ours, "a"), to: "r", wrong: "is node r"},
 			{who: "a node of another cluster", from: open(t, others, "a"), to: "b", wrong: "unknown authority"},
@@ -211,7 +211,7 @@ func TestStrangersKeepNobodyOut(t *testing.T) {
 		p, shut := listen(t, open(t, a, "b"), HTTP)
 		defer shut()
 		var strangers []net.Conn
-		for range maxHandshakes - 1 {
+		for range maxPendingHandshakes - 1 {
 			strangers = append(strangers, p.dial(t))
 		}
 		began := time.Now()
@@ -243,7 +243,7 @@ func TestStrangersKeepNobodyOut(t *testing.T) {
 		for _, why := range p.refused {
 			count[why]++
 		}
-		if count[ErrSilent] != maxHandshakes || count[ErrBusy] != 1 || len(p.refused) != maxHandshakes+2 {
+		if count[ErrSilent] != maxPendingHandshakes || count[ErrBusy] != 1 || len(p.refused) != maxPendingHandshakes+2 {
 			t.Errorf("%d refused, %d for silence, %d because of too many", len(p.refused), count[ErrSilent], count[ErrBusy])
 		}
 	})
@@ -277,10 +277,10 @@ func TestGarbage(t *testing.T) {
 			_, _ = far.Close(), good.Close()
 			for i, sent := range [][]byte{
 				[]byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
-				{firstOfTLS, 3, 1, 0xff, 0xff, 1, 0xff, 0xff, 0xff},                                        // a record of 65,535 bytes
-				{firstOfTLS, 3, 1, 0, 4, 1, 0xff, 0xff, 0xff},                                              // a hello of 16 MiB
-				{firstOfTLS, 3, 1, 0, 8, 1, 0, 0, 4, 0xff, 0xff, 0xff, 0xff},                               // a hello of noise
-				append([]byte{firstOfTLS, 3, 1, 0x40, 0, 1, 0, 0xff, 0xff}, make([]byte, maxHandshake)...), // a hello of 64 KiB, without its end
+				{tlsHandshakeByte, 3, 1, 0xff, 0xff, 1, 0xff, 0xff, 0xff},                                             // a record of 65,535 bytes
+				{tlsHandshakeByte, 3, 1, 0, 4, 1, 0xff, 0xff, 0xff},                                                   // a hello of 16 MiB
+				{tlsHandshakeByte, 3, 1, 0, 8, 1, 0, 0, 4, 0xff, 0xff, 0xff, 0xff},                                    // a hello of noise
+				append([]byte{tlsHandshakeByte, 3, 1, 0x40, 0, 1, 0, 0xff, 0xff}, make([]byte, maxHandshakeBytes)...), // a hello of 64 KiB, without its end
 				tape.sent.Bytes(),
 			} {
 				c := p.dial(t)
@@ -359,7 +359,7 @@ func TestHalfWritten(t *testing.T) {
 		t.Errorf("with the key of b: %v, %v", changed, err)
 	}
 	check(t, os.Chmod(filepath.Join(dir, keyFile), 0o644))
-	if _, err := Open(dir, false); !errors.Is(err, errOthersRead) {
+	if _, err := Open(dir, false); !errors.Is(err, errWorldReadable) {
 		t.Errorf("with a key that everybody can read: %v", err)
 	}
 	if _, err := Open(ca.dir, false); err == nil || !strings.Contains(err.Error(), certFile+" is missing") {

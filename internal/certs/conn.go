@@ -19,19 +19,19 @@ const (
 	// handshakeTimeout bounds how long a connection may take to say who it is.
 	handshakeTimeout = 5 * time.Second
 
-	// maxHandshakes bounds the connections of a port that have not said yet who they are. It is large,
-	// because everybody is refused when it is reached. Each takes 8 KB, and 40 KB if it sends maxHandshake.
-	maxHandshakes = 4096
+	// maxPendingHandshakes bounds the connections of a port that have not said yet who they are. It is large,
+	// because everybody is refused when it is reached. Each takes 8 KB, and 40 KB if it sends maxHandshakeBytes.
+	maxPendingHandshakes = 4096
 
-	// maxHandshake limits what a client may send before its handshake is over. With a certificate of ours it
+	// maxHandshakeBytes limits what a client may send before its handshake is over. With a certificate of ours it
 	// sends 2.1 KiB, with a chain of three whose RSA keys have 4,096 bits 6.6 KiB.
-	maxHandshake = 16 << 10
+	maxHandshakeBytes = 16 << 10
 
-	// firstOfTLS is the first byte of a client that speaks TLS. Neither HTTP nor package peernet has it.
-	firstOfTLS = 0x16
+	// tlsHandshakeByte is the first byte of a client that speaks TLS. Neither HTTP nor package peernet has it.
+	tlsHandshakeByte = 0x16
 
-	// plainAnswer tells clients of HTTP what is wrong.
-	plainAnswer = "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port requires TLS: use https://\n"
+	// tlsRequiredResponse tells clients of HTTP what is wrong.
+	tlsRequiredResponse = "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port requires TLS: use https://\n"
 )
 
 var (
@@ -49,21 +49,21 @@ var (
 // Secure secures a connection that was dialled to a node, and proves that it is the node. After an error
 // the connection is closed.
 func (c *Certs) Secure(ctx context.Context, nc net.Conn, node string) (net.Conn, error) {
-	t := tls.Client(nc, c.now.Load().config(func(t *tls.Config) { t.ServerName = node + nodeSuffix }))
+	t := tls.Client(nc, c.current.Load().tlsConfig(func(t *tls.Config) { t.ServerName = node + nodeSuffix }))
 	err := t.HandshakeContext(ctx)
 	if err == nil {
 		return t, nil
 	}
 	_ = nc.Close()
 	// This is how a node without TLS ends a connection that does not begin as it expects.
-	if c.plain && brokenOff(err) {
+	if c.allowPlaintext && isClosedByPeer(err) {
 		return nil, ErrPlain
 	}
 	return nil, fmt.Errorf("cannot verify that the process at %s is node %s: %w", nc.RemoteAddr(), node, err)
 }
 
-// brokenOff reports whether the other side has closed the connection without a word.
-func brokenOff(err error) bool {
+// isClosedByPeer reports whether the other side has closed the connection without a word.
+func isClosedByPeer(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
@@ -73,115 +73,115 @@ func brokenOff(err error) bool {
 // Its goroutines are one that accepts, and one for each handshake. They end with Close.
 type Listener struct {
 	net.Listener
-	certs   *Certs
-	kind    Kind
-	refused func(from net.Addr, why error)
+	certs      *Certs
+	kind       Kind
+	onRejected func(from net.Addr, why error)
 
-	life  context.Context // ends with Close
-	end   context.CancelFunc
-	slots chan struct{} // one for each handshake under way
-	ready chan net.Conn
-	errs  chan error // of the listener below
-	done  sync.WaitGroup
+	ctx            context.Context // ends with Close
+	cancel         context.CancelFunc
+	handshakeSlots chan struct{} // one for each handshake under way
+	ready          chan net.Conn
+	errs           chan error // of the listener below
+	done           sync.WaitGroup
 }
 
 // Listen secures what a listener accepts. refused is told of the connections that were closed.
-func (c *Certs) Listen(l net.Listener, k Kind, refused func(from net.Addr, why error)) *Listener {
+func (c *Certs) Listen(l net.Listener, k Kind, onRejected func(from net.Addr, why error)) *Listener {
 	s := &Listener{
-		Listener: l, certs: c, kind: k, refused: refused,
-		slots: make(chan struct{}, maxHandshakes), ready: make(chan net.Conn), errs: make(chan error),
+		Listener: l, certs: c, kind: k, onRejected: onRejected,
+		handshakeSlots: make(chan struct{}, maxPendingHandshakes), ready: make(chan net.Conn), errs: make(chan error),
 	}
-	s.life, s.end = context.WithCancel(context.Background())
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.done.Go(s.run)
 	return s
 }
 
 func (l *Listener) run() {
-	for l.life.Err() == nil {
+	for l.ctx.Err() == nil {
 		nc, err := l.Listener.Accept()
 		if err == nil {
-			l.begin(nc)
+			l.startHandshake(nc)
 			continue
 		}
 		select {
 		case l.errs <- err: // the caller of Accept pauses before the next attempt
-		case <-l.life.Done():
+		case <-l.ctx.Done():
 		}
 	}
 }
 
-// begin starts the handshake if there is a slot.
-func (l *Listener) begin(nc net.Conn) {
+// startHandshake starts the handshake if there is a slot.
+func (l *Listener) startHandshake(nc net.Conn) {
 	select {
-	case l.slots <- struct{}{}:
-		l.done.Go(func() { l.offer(nc) })
+	case l.handshakeSlots <- struct{}{}:
+		l.done.Go(func() { l.handshakeAndDeliver(nc) })
 	default:
 		_ = nc.Close()
-		l.refused(nc.RemoteAddr(), ErrBusy)
+		l.onRejected(nc.RemoteAddr(), ErrBusy)
 	}
 }
 
-// offer hands a connection over after its handshake.
-func (l *Listener) offer(nc net.Conn) {
+// handshakeAndDeliver hands a connection over after its handshake.
+func (l *Listener) handshakeAndDeliver(nc net.Conn) {
 	c, err := l.handshake(nc)
-	<-l.slots
+	<-l.handshakeSlots
 	if err != nil {
 		_ = nc.Close()
-		if brokenOff(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, net.ErrClosed) {
+		if isClosedByPeer(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, net.ErrClosed) {
 			err = ErrSilent
 		}
-		if l.life.Err() == nil {
-			l.refused(nc.RemoteAddr(), err)
+		if l.ctx.Err() == nil {
+			l.onRejected(nc.RemoteAddr(), err)
 		}
 		return
 	}
 	select {
 	case l.ready <- c:
-	case <-l.life.Done():
+	case <-l.ctx.Done():
 		_ = nc.Close()
 	}
 }
 
 func (l *Listener) handshake(nc net.Conn) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(l.life, handshakeTimeout)
+	ctx, cancel := context.WithTimeout(l.ctx, handshakeTimeout)
 	defer cancel()
-	if l.certs.plain {
-		p, err := peek(ctx, nc)
-		if err != nil || p.Head[0] != firstOfTLS {
+	if l.certs.allowPlaintext {
+		p, err := peekFirstByte(ctx, nc)
+		if err != nil || p.Head[0] != tlsHandshakeByte {
 			return p, err
 		}
 		nc = p
 	}
-	b := &bounded{Conn: nc, left: maxHandshake}
-	t := tls.Server(b, l.certs.now.Load().servers[l.kind])
+	b := &limitedConn{Conn: nc, remaining: maxHandshakeBytes}
+	t := tls.Server(b, l.certs.current.Load().serverConfigs[l.kind])
 	err := t.HandshakeContext(ctx)
-	b.left = math.MaxInt
+	b.remaining = math.MaxInt
 	var noTLS tls.RecordHeaderError
 	if errors.As(err, &noTLS) && noTLS.Conn != nil {
-		_, _ = io.WriteString(nc, plainAnswer) // it may be no HTTP, or gone
+		_, _ = io.WriteString(nc, tlsRequiredResponse) // it may be no HTTP, or gone
 	}
 	return t, err
 }
 
-// bounded is a connection of which only so many bytes can be read.
-type bounded struct {
+// limitedConn is a connection of which only so many bytes can be read.
+type limitedConn struct {
 	net.Conn
-	left int
+	remaining int
 }
 
 // NetConn returns the underlying connection, as tls.Conn does.
-func (b *bounded) NetConn() net.Conn { return b.Conn }
+func (b *limitedConn) NetConn() net.Conn { return b.Conn }
 
-// errLong is why a connection was closed whose handshake has no end.
-var errLong = fmt.Errorf("the handshake exceeds %d bytes", maxHandshake)
+// errHandshakeTooLong is why a connection was closed whose handshake has no end.
+var errHandshakeTooLong = fmt.Errorf("the handshake exceeds %d bytes", maxHandshakeBytes)
 
 // Read implements net.Conn.
-func (b *bounded) Read(p []byte) (int, error) {
-	if b.left == 0 {
-		return 0, errLong
+func (b *limitedConn) Read(p []byte) (int, error) {
+	if b.remaining == 0 {
+		return 0, errHandshakeTooLong
 	}
-	n, err := b.Conn.Read(p[:min(len(p), b.left)])
-	b.left -= n
+	n, err := b.Conn.Read(p[:min(len(p), b.remaining)])
+	b.remaining -= n
 	return n, err
 }
 
@@ -192,21 +192,21 @@ func (l *Listener) Accept() (net.Conn, error) {
 		return c, nil
 	case err := <-l.errs:
 		return nil, err
-	case <-l.life.Done():
+	case <-l.ctx.Done():
 		return nil, net.ErrClosed
 	}
 }
 
 // Close implements net.Listener. It cuts off handshakes under way.
 func (l *Listener) Close() error {
-	l.end()
+	l.cancel()
 	err := l.Listener.Close()
 	l.done.Wait()
 	return err
 }
 
-// peek reads the first byte of a connection.
-func peek(ctx context.Context, nc net.Conn) (*peekconn.Conn, error) {
+// peekFirstByte reads the first byte of a connection.
+func peekFirstByte(ctx context.Context, nc net.Conn) (*peekconn.Conn, error) {
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	p := &peekconn.Conn{Conn: nc, Head: make([]byte, 1)}
 	_, err := io.ReadFull(nc, p.Head)

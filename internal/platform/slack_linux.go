@@ -10,15 +10,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// slackSet marks a process that has been executed again: where the slack can't be kept, it is not tried for ever.
-const slackSet = "_STOCKADE_SLACK_SET"
+// slackSetEnv marks a process that has been executed again: where the slack can't be kept, it is not tried for ever.
+const slackSetEnv = "_STOCKADE_SLACK_SET"
 
 // AllowLateWakeups has the kernel wake the threads of this process up to slack later than they ask for, so that it
 // needs fewer interrupts. A thread gets this from the one that starts it, and Go's monitor thread, whose naps of
 // 20 µs are most of all wake-ups, starts before any code of ours. So the program is executed once more: call this
 // before anything else is done. Without success everything goes on as it was.
 func AllowLateWakeups(slack time.Duration) {
-	if os.Getenv(slackSet) != "" || slack <= 0 || traced() {
+	if os.Getenv(slackSetEnv) != "" || slack <= 0 || isDebuggerAttached() {
 		return
 	}
 	path, err := os.Executable()
@@ -28,12 +28,12 @@ func AllowLateWakeups(slack time.Duration) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(slack), 0, 0, 0) == nil {
-		_ = syscall.Exec(path, os.Args, append(os.Environ(), slackSet+"=1")) // returns only if it fails
+		_ = syscall.Exec(path, os.Args, append(os.Environ(), slackSetEnv+"=1")) // returns only if it fails
 	}
 }
 
-// traced reports whether a debugger is attached, which would lose sight of an executed program.
-func traced() bool {
+// isDebuggerAttached reports whether a debugger is attached, which would lose sight of an executed program.
+func isDebuggerAttached() bool {
 	status, err := os.ReadFile("/proc/self/status")
 	return err == nil && !bytes.Contains(status, []byte("\nTracerPid:\t0\n"))
 }

@@ -18,18 +18,18 @@ import (
 )
 
 const (
-	// sendEvery is how long spans are gathered for one message.
-	sendEvery = time.Second
+	// batchInterval is how long spans are gathered for one message.
+	batchInterval = time.Second
 	// sendTimeout bounds one message.
 	sendTimeout = 5 * time.Second
-	// maxWaiting bounds the spans that wait to be sent, about 200 bytes each. Further ones are dropped:
+	// maxQueuedSpans bounds the spans that wait to be sent, about 200 bytes each. Further ones are dropped:
 	// clients decide how many requests they sample.
-	maxWaiting = 16_384
+	maxQueuedSpans = 16_384
 )
 
-// receivers answers redirects as they are: to follow one would turn the POST into a GET without spans,
+// httpClient answers redirects as they are: to follow one would turn the POST into a GET without spans,
 // which a receiver may well answer with 200.
-var receivers = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+var httpClient = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 
 // Exporter sends spans to a receiver. It has no goroutine while there are none. All methods are safe for
 // concurrent use, also of a nil Exporter, which traces nothing.
@@ -39,10 +39,10 @@ type Exporter struct {
 	log      *slog.Logger
 
 	mu      sync.Mutex
-	waiting []*tracepb.Span
+	queued  []*tracepb.Span
 	dropped int
 
-	sending sync.Mutex // one message at a time
+	sendMu  sync.Mutex // one message at a time
 	failing bool       // the last one was not taken; guarded by sending
 }
 
@@ -63,13 +63,13 @@ func New(url, instance, version string, log *slog.Logger) *Exporter {
 func (e *Exporter) add(s *tracepb.Span) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if len(e.waiting) == maxWaiting {
+	if len(e.queued) == maxQueuedSpans {
 		e.dropped++
 		return
 	}
-	e.waiting = append(e.waiting, s)
-	if len(e.waiting) == 1 {
-		time.AfterFunc(sendEvery, func() { e.Flush(context.Background()) })
+	e.queued = append(e.queued, s)
+	if len(e.queued) == 1 {
+		time.AfterFunc(batchInterval, func() { e.Flush(context.Background()) })
 	}
 }
 
@@ -78,11 +78,11 @@ func (e *Exporter) Flush(ctx context.Context) {
 	if e == nil {
 		return
 	}
-	e.sending.Lock()
-	defer e.sending.Unlock()
+	e.sendMu.Lock()
+	defer e.sendMu.Unlock()
 	e.mu.Lock()
-	spans, dropped := e.waiting, e.dropped
-	e.waiting, e.dropped = nil, 0
+	spans, dropped := e.queued, e.dropped
+	e.queued, e.dropped = nil, 0
 	e.mu.Unlock()
 	if len(spans) == 0 {
 		return
@@ -111,17 +111,17 @@ func (e *Exporter) send(ctx context.Context, spans []*tracepb.Span) error {
 		return err
 	}
 	r.Header.Set("Content-Type", "application/x-protobuf")
-	answer, err := receivers.Do(r)
+	response, err := httpClient.Do(r)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, 1<<16)) // so that the connection is used again
-	if to := answer.Header.Get("Location"); answer.StatusCode/100 == 3 && to != "" {
-		return fmt.Errorf("%s returned %s, a redirect to %s", e.url, answer.Status, to)
+	defer func() { _ = response.Body.Close() }()
+	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, 1<<16)) // so that the connection is used again
+	if to := response.Header.Get("Location"); response.StatusCode/100 == 3 && to != "" {
+		return fmt.Errorf("%s returned %s, a redirect to %s", e.url, response.Status, to)
 	}
-	if answer.StatusCode/100 != 2 {
-		return fmt.Errorf("%s returned %s", e.url, answer.Status)
+	if response.StatusCode/100 != 2 {
+		return fmt.Errorf("%s returned %s", e.url, response.Status)
 	}
 	return nil
 }

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	traceLen = 16
-	spanLen  = 8
+	traceIDLen = 16
+	spanIDLen  = 8
 	// IDLen is the length of Span.ID.
-	IDLen = traceLen + spanLen
+	IDLen = traceIDLen + spanIDLen
 )
 
 // Span is a step of a request. It is told when it ends; one that never ends is not. Start, Step and ID
@@ -36,7 +36,7 @@ func (e *Exporter) Request(traceparent string) *Span {
 	if e == nil {
 		return nil
 	}
-	id, sampled := parse(traceparent)
+	id, sampled := parseTraceparent(traceparent)
 	if !sampled {
 		return nil
 	}
@@ -45,10 +45,10 @@ func (e *Exporter) Request(traceparent string) *Span {
 	return s
 }
 
-// parse reads a traceparent: version, trace, span and flags in lower-case hex. Later versions may add
+// parseTraceparent reads a traceparent: version, trace, span and flags in lower-case hex. Later versions may add
 // something behind them.
-func parse(parent string) (id []byte, sampled bool) {
-	const length = len("00-") + 2*traceLen + len("-") + 2*spanLen + len("-01")
+func parseTraceparent(parent string) (id []byte, sampled bool) {
+	const length = len("00-") + 2*traceIDLen + len("-") + 2*spanIDLen + len("-01")
 	if len(parent) < length || len(parent) > length && (parent[:2] == "00" || parent[length] != '-') {
 		return nil, false
 	}
@@ -65,7 +65,7 @@ func parse(parent string) (id []byte, sampled bool) {
 		all = append(all, b...)
 	}
 	id, flags := all[1:1+IDLen], all[1+IDLen]
-	if [traceLen]byte(id) == [traceLen]byte{} || [spanLen]byte(id[traceLen:]) == [spanLen]byte{} {
+	if [traceIDLen]byte(id) == [traceIDLen]byte{} || [spanIDLen]byte(id[traceIDLen:]) == [spanIDLen]byte{} {
 		return nil, false
 	}
 	return id, flags&1 != 0
@@ -76,7 +76,7 @@ func (e *Exporter) Remote(id []byte) *Span {
 	if e == nil || len(id) != IDLen {
 		return nil
 	}
-	return &Span{exporter: e, data: &tracepb.Span{TraceId: id[:traceLen:traceLen], SpanId: id[traceLen:]}}
+	return &Span{exporter: e, data: &tracepb.Span{TraceId: id[:traceIDLen:traceIDLen], SpanId: id[traceIDLen:]}}
 }
 
 // ID names the span in all processes.
@@ -92,7 +92,7 @@ func (s *Span) Start(name string) *Span {
 	if s == nil {
 		return nil
 	}
-	id := make([]byte, spanLen)
+	id := make([]byte, spanIDLen)
 	_, _ = rand.Read(id) // it never fails
 	return &Span{exporter: s.exporter, data: &tracepb.Span{
 		TraceId: s.data.TraceId, SpanId: id, ParentSpanId: s.data.SpanId, Name: name,
@@ -110,15 +110,15 @@ func (s *Span) Step(name string, from, to time.Time) {
 
 // Text adds an attribute.
 func (s *Span) Text(key, value string) {
-	s.add(key, &commonpb.AnyValue{Value: &commonpb.AnyValue_StringValue{StringValue: value}})
+	s.setAttribute(key, &commonpb.AnyValue{Value: &commonpb.AnyValue_StringValue{StringValue: value}})
 }
 
 // Number adds an attribute.
 func (s *Span) Number(key string, value int64) {
-	s.add(key, &commonpb.AnyValue{Value: &commonpb.AnyValue_IntValue{IntValue: value}})
+	s.setAttribute(key, &commonpb.AnyValue{Value: &commonpb.AnyValue_IntValue{IntValue: value}})
 }
 
-func (s *Span) add(key string, value *commonpb.AnyValue) {
+func (s *Span) setAttribute(key string, value *commonpb.AnyValue) {
 	if s != nil {
 		s.data.Attributes = append(s.data.Attributes, &commonpb.KeyValue{Key: key, Value: value})
 	}

@@ -23,16 +23,16 @@ type BulkJobAnswer struct {
 
 // BulkJob implements Node.
 func (c *Client) BulkJob(ctx context.Context, r BulkJobRequest) (BulkJobAnswer, error) {
-	return ask[BulkJobAnswer](ctx, c, "bulk-job", r)
+	return callHTTP[BulkJobAnswer](ctx, c, "bulk-job", r)
 }
 
 // BulkJob reads entries of a bulk job, and retries until ctx ends. The error is an *UnavailableError.
 func (d *Dispatcher) BulkJob(ctx context.Context, r BulkJobRequest) (allocator.BulkJobPage, error) {
 	var page allocator.BulkJobPage
-	err := d.read(ctx, allocator.BulkJobShard, func(n Node) (Reason, NodeID, error) {
-		answer, err := n.BulkJob(ctx, r)
-		page = answer.Page
-		return answer.Reason, answer.Leader, err
+	err := d.readFromLeader(ctx, allocator.BulkJobShard, func(n Node) (Reason, NodeID, error) {
+		response, err := n.BulkJob(ctx, r)
+		page = response.Page
+		return response.Reason, response.Leader, err
 	})
 	return page, err
 }

@@ -48,31 +48,31 @@ type ClientConfig struct {
 //
 // All methods are safe for concurrent use.
 type Client struct {
-	cfg      ClientConfig
-	address  atomic.Pointer[string]    // address for the next connection
-	refused  atomic.Pointer[time.Time] // see Refused
-	peer     *peernet.Peer
-	reads    *http.Transport
-	proof    atomic.Pointer[peernet.Conn] // see current
-	own      *peernet.Endpoint            // endpoint of peer if the client created it
-	underWay atomic.Int64                 // proposals
-	streams  atomic.Uint64                // level streams opened so far
+	cfg              ClientConfig
+	address          atomic.Pointer[string]    // address for the next connection
+	dialFailingSince atomic.Pointer[time.Time] // see Refused
+	peer             *peernet.Peer
+	httpTransport    *http.Transport
+	lastConn         atomic.Pointer[peernet.Conn] // see current
+	ownEndpoint      *peernet.Endpoint            // endpoint of peer if the client created it
+	inFlight         atomic.Int64                 // proposals
+	levelStreamCount atomic.Uint64                // level streams opened so far
 }
 
 // NewClient makes a client, which connects in the background.
 func NewClient(cfg ClientConfig) *Client {
 	c := &Client{cfg: cfg, peer: cfg.Peer}
 	c.address.Store(&cfg.Address)
-	c.reads = peerhttp.NewClient(func(ctx context.Context) (net.Conn, error) { return c.dial(ctx, "") })
+	c.httpTransport = peerhttp.NewClient(func(ctx context.Context) (net.Conn, error) { return c.dial(ctx, "") })
 	if c.peer == nil {
 		log := cfg.Log
 		if log == nil {
 			log = slog.New(slog.DiscardHandler)
 		}
-		c.own = peernet.New(peernet.Config{
-			Cluster: cfg.Cluster, Format: func() format.Version { return format.First }, Dial: c.dial, Count: cfg.Metrics.orNone().Connect, Log: log,
+		c.ownEndpoint = peernet.New(peernet.Config{
+			Cluster: cfg.Cluster, Format: func() format.Version { return format.First }, Dial: c.dial, Count: cfg.Metrics.orUnregistered().Connect, Log: log,
 		})
-		c.peer = c.own.Peer(string(cfg.Node))
+		c.peer = c.ownEndpoint.Peer(string(cfg.Node))
 	}
 	return c
 }
@@ -85,10 +85,10 @@ func (c *Client) dial(ctx context.Context, _ string) (conn net.Conn, err error) 
 		conn, err = c.cfg.Dial(ctx, string(c.cfg.Node), *c.address.Load())
 	}
 	if err == nil {
-		c.refused.Store(nil)
+		c.dialFailingSince.Store(nil)
 	} else {
 		now := time.Now()
-		c.refused.CompareAndSwap(nil, &now)
+		c.dialFailingSince.CompareAndSwap(nil, &now)
 	}
 	return conn, err
 }
@@ -99,64 +99,64 @@ func (c *Client) SetAddress(address string) { c.address.Store(&address) }
 // Close closes the client's connections. Reads under way end with the peernet connection. It may be
 // called more than once.
 func (c *Client) Close() {
-	if c.own != nil {
-		c.own.Close()
+	if c.ownEndpoint != nil {
+		c.ownEndpoint.Close()
 	}
-	c.reads.CloseIdleConnections()
+	c.httpTransport.CloseIdleConnections()
 }
 
 // Buckets implements Node, for at most MaxBucketsPerRequest shards.
 func (c *Client) Buckets(ctx context.Context, r BucketsRequest) ([]BucketAnswer, error) {
-	answers, err := ask[[]BucketAnswer](ctx, c, "buckets", r)
-	for i := range answers {
-		r := answers[i].Report
-		bad := r != nil && !usable(r)
-		for j := range answers[i].Levels {
-			bad = bad || !usable(&answers[i].Levels[j])
+	responses, err := callHTTP[[]BucketAnswer](ctx, c, "buckets", r)
+	for i := range responses {
+		r := responses[i].Report
+		bad := r != nil && !isValidReport(r)
+		for j := range responses[i].Levels {
+			bad = bad || !isValidReport(&responses[i].Levels[j])
 		}
 		if bad {
-			return nil, fmt.Errorf("node %s: %w", c.cfg.Node, errReport)
+			return nil, fmt.Errorf("node %s: %w", c.cfg.Node, errInvalidReport)
 		}
 	}
-	return answers, err
+	return responses, err
 }
 
 // Reservation implements Node.
 func (c *Client) Reservation(ctx context.Context, r ReservationRequest) (ReservationAnswer, error) {
-	return ask[ReservationAnswer](ctx, c, "reservation", r)
+	return callHTTP[ReservationAnswer](ctx, c, "reservation", r)
 }
 
 // SKUs implements Node, for at most MaxSKUsPerRequest rows.
 func (c *Client) SKUs(ctx context.Context, r SKUsRequest) (SKUsAnswer, error) {
-	return ask[SKUsAnswer](ctx, c, "skus", r)
+	return callHTTP[SKUsAnswer](ctx, c, "skus", r)
 }
 
 // Exist implements Node, for at most MaxSKUsPerRequest SKUs.
 func (c *Client) Exist(ctx context.Context, r ExistRequest) (ExistAnswer, error) {
-	return ask[ExistAnswer](ctx, c, "exist", r)
+	return callHTTP[ExistAnswer](ctx, c, "exist", r)
 }
 
 // Open implements Node, for at most MaxOpenPerRequest reservations.
 func (c *Client) Open(ctx context.Context, r OpenRequest) (OpenAnswer, error) {
-	return ask[OpenAnswer](ctx, c, "open", r)
+	return callHTTP[OpenAnswer](ctx, c, "open", r)
 }
 
 // Samples implements Node.
 func (c *Client) Samples(ctx context.Context, after int64) ([]byte, error) {
-	return ask[[]byte](ctx, c, "samples", after)
+	return callHTTP[[]byte](ctx, c, "samples", after)
 }
 
 // History implements Node.
-func (c *Client) History(ctx context.Context, question []byte) ([]byte, error) {
-	return ask[[]byte](ctx, c, "history", question)
+func (c *Client) History(ctx context.Context, request []byte) ([]byte, error) {
+	return callHTTP[[]byte](ctx, c, "history", request)
 }
 
 // Events implements Node.
-func (c *Client) Events(ctx context.Context, r EventsRequest, take func(entries []byte) error) (a EventsAnswer, err error) {
-	err = askEach(ctx, c, "events", r, func(part eventsPart) error {
+func (c *Client) Events(ctx context.Context, r EventsRequest, consume func(entries []byte) error) (a EventsAnswer, err error) {
+	err = callHTTPStreaming(ctx, c, "events", r, func(part eventsChunk) error {
 		a = part.EventsAnswer
 		if len(part.Entries) > 0 {
-			return take(part.Entries)
+			return consume(part.Entries)
 		}
 		return nil
 	})
@@ -168,51 +168,51 @@ func (c *Client) Events(ctx context.Context, r EventsRequest, take func(entries 
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	c.current() // for the sake of the connections
-	s, err := peerhttp.Call[Status](ctx, c.reads, "/status", statusRequest{c.cfg.Node, c.cfg.Cluster})
-	return s, c.failed("status", err)
+	c.currentConn() // for the sake of the connections
+	s, err := peerhttp.Call[Status](ctx, c.httpTransport, "/status", statusRequest{c.cfg.Node, c.cfg.Cluster})
+	return s, c.wrapError("status", err)
 }
 
-// ask sends a read.
-func ask[A any](ctx context.Context, c *Client, what string, request any) (a A, err error) {
-	err = askEach(ctx, c, what, request, func(answer A) error {
+// callHTTP sends a read.
+func callHTTP[A any](ctx context.Context, c *Client, requestName string, request any) (a A, err error) {
+	err = callHTTPStreaming(ctx, c, requestName, request, func(answer A) error {
 		a = answer
 		return nil
 	})
 	return a, err
 }
 
-// askEach sends a read with an answer of several parts. It ends with the peernet connection, which
+// callHTTPStreaming sends a read with an answer of several parts. It ends with the peernet connection, which
 // notices within seconds when the node falls silent.
-func askEach[A any](ctx context.Context, c *Client, what string, request any, take func(A) error) error {
-	conn := c.current()
+func callHTTPStreaming[A any](ctx context.Context, c *Client, requestName string, request any, consume func(A) error) error {
+	conn := c.currentConn()
 	if conn == nil {
-		return c.failed(what, ErrUnreachable)
+		return c.wrapError(requestName, ErrUnreachable)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stop := context.AfterFunc(conn.Life(), func() { cancel(ErrUnreachable) })
 	defer stop()
-	return c.failed(what, peerhttp.CallEach(ctx, c.reads, "/"+what, request, take))
+	return c.wrapError(requestName, peerhttp.CallEach(ctx, c.httpTransport, "/"+requestName, request, consume))
 }
 
-// current is the peernet connection, which proves that the other side is the expected node; nil if
+// currentConn is the peernet connection, which proves that the other side is the expected node; nil if
 // there is none. When it is another one than before, connections for reads may lead nowhere: they are
 // closed.
-func (c *Client) current() *peernet.Conn {
+func (c *Client) currentConn() *peernet.Conn {
 	conn := c.peer.Current()
-	if c.proof.Swap(conn) != conn {
-		c.reads.CloseIdleConnections()
+	if c.lastConn.Swap(conn) != conn {
+		c.httpTransport.CloseIdleConnections()
 	}
 	return conn
 }
 
-// failed says what failed; nil if nothing did.
-func (c *Client) failed(what string, err error) error {
+// wrapError says what failed; nil if nothing did.
+func (c *Client) wrapError(requestName string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("node %s: %s request: %w", c.cfg.Node, what, err)
+	return fmt.Errorf("node %s: %s request: %w", c.cfg.Node, requestName, err)
 }
 
 // Down is since when there has been no connection to the node; zero if there is one.
@@ -221,7 +221,7 @@ func (c *Client) Down() time.Time { return c.peer.Down() }
 // Refused is since when all attempts to dial the node have failed; zero if the last one succeeded.
 // Down may still be zero, if the node has dialed this one.
 func (c *Client) Refused() time.Time {
-	if since := c.refused.Load(); since != nil {
+	if since := c.dialFailingSince.Load(); since != nil {
 		return *since
 	}
 	return time.Time{}

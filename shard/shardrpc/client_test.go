@@ -122,7 +122,7 @@ func (w lineWriter) Write(b []byte) (int, error) {
 // connected waits until the client is connected.
 func connected(t *testing.T, c *Client) *Client {
 	t.Helper()
-	waitFor(t, "the stream to open", func() bool { return c.current() != nil })
+	waitFor(t, "the stream to open", func() bool { return c.currentConn() != nil })
 	return c
 }
 
@@ -262,7 +262,7 @@ func TestEndsWithoutAnAnswer(t *testing.T) {
 		broken:             {Outcome: Unknown, Reason: ReasonUnreachable, Shard: 3},
 	} {
 		var got Response
-		a := attempt{client: &Client{}, p: &Proposal{Shard: 3, Done: func(r Response) { got = r }}}
+		a := remoteProposal{client: &Client{}, p: &Proposal{Shard: 3, Done: func(r Response) { got = r }}}
 		a.Answered(nil, fmt.Errorf("%w: %w", err, broken))
 		if got.Since.IsZero() != (got.Reason == ReasonDeadline) {
 			t.Errorf("%v: since %v", err, got.Since)
@@ -297,7 +297,7 @@ func TestAnotherNodeOrClusterIsNotUsed(t *testing.T) {
 		if _, err := c.Status(t.Context()); err == nil {
 			t.Errorf("%s: its status was taken", name)
 		}
-		if c.current() != nil {
+		if c.currentConn() != nil {
 			t.Errorf("%s: a stream was opened", name)
 		}
 	}
@@ -307,7 +307,7 @@ func TestAnotherNodeOrClusterIsNotUsed(t *testing.T) {
 // connection than a server accepts. The surplus must be refused at once, but a
 // Final one, which may bring the units, must be accepted.
 func TestParkedProposalsDoNotStopTransfers(t *testing.T) {
-	parked := make(chan *Proposal, maxClientPending)
+	parked := make(chan *Proposal, maxPendingPerClient)
 	node := &fakeNode{status: leads("n1", 1, 0), propose: func(p *Proposal) {
 		if p.Final {
 			p.Done(Response{Outcome: Applied})
@@ -318,7 +318,7 @@ func TestParkedProposalsDoNotStopTransfers(t *testing.T) {
 	c := connected(t, serve(t, node).client(t, "n1"))
 	const surplus = 1000
 	waiting, transfer := newCollected(t), newCollected(t)
-	for i := range maxConnOpen + surplus {
+	for i := range maxPendingPerConn + surplus {
 		p := waiting.proposal(fmt.Sprint(i), time.Minute)
 		p.WaitUntil = time.Now().Add(time.Minute)
 		c.Propose(p)
@@ -334,10 +334,10 @@ func TestParkedProposalsDoNotStopTransfers(t *testing.T) {
 	if r := transfer.next(); r.Outcome != Applied {
 		t.Fatalf("the transfer: %+v", r)
 	}
-	for range maxConnOpen {
+	for range maxPendingPerConn {
 		(<-parked).Done(Response{Outcome: Applied})
 	}
-	for range maxConnOpen {
+	for range maxPendingPerConn {
 		if r := waiting.next(); r.Outcome != Applied {
 			t.Fatalf("one that was taken: %+v", r)
 		}
@@ -352,7 +352,7 @@ func TestParkedProposalsDoNotStopTransfers(t *testing.T) {
 
 func TestClientBoundsWhatIsPending(t *testing.T) {
 	c := connected(t, serve(t, &fakeNode{status: leads("n1", 1, 0)}).client(t, "n1"))
-	c.underWay.Store(maxClientPending)
+	c.inFlight.Store(maxPendingPerClient)
 	got := newCollected(t)
 	c.Propose(got.proposal("one too many", time.Minute))
 	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonOverloaded {
@@ -484,10 +484,10 @@ func TestMovedNodeIsDialledWhereItIs(t *testing.T) {
 	t.Cleanup(c.Close)
 	connected(t, c)
 	c.SetAddress("new")
-	if c.current() == nil {
+	if c.currentConn() == nil {
 		t.Error("the connection that worked is gone")
 	}
 	places["old"].cut(true)
-	waitFor(t, "the stream to break", func() bool { return c.current() == nil || places["new"].used() })
+	waitFor(t, "the stream to break", func() bool { return c.currentConn() == nil || places["new"].used() })
 	connected(t, c)
 }

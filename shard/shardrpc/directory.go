@@ -17,9 +17,9 @@ const (
 	// It is short compared with an election, which takes hundreds of milliseconds, and
 	// causes at most 50 small requests a second to a node.
 	refreshInterval = 20 * time.Millisecond
-	// refreshPatience is how long a round waits for the slowest node before the next one
+	// refreshRoundTimeout is how long a round waits for the slowest node before the next one
 	// may begin.
-	refreshPatience = 100 * time.Millisecond
+	refreshRoundTimeout = 100 * time.Millisecond
 )
 
 // DirectoryConfig configures a Directory.
@@ -38,16 +38,16 @@ type DirectoryConfig struct {
 // Until Close it runs one goroutine, and one for each request to a node. All methods are
 // safe for concurrent use.
 type Directory struct {
-	metrics *Metrics
-	unled   func(allocator.ShardID) time.Time // DirectoryConfig.Leaderless, never nil
-	made    time.Time
-	cancel  context.CancelFunc
-	stopped chan struct{} // closed when run has returned
-	wake    chan struct{} // signals that a leader is needed
+	metrics         *Metrics
+	leaderlessSince func(allocator.ShardID) time.Time // DirectoryConfig.Leaderless, never nil
+	createdAt       time.Time
+	cancel          context.CancelFunc
+	stopped         chan struct{} // closed when run has returned
+	wake            chan struct{} // signals that a leader is needed
 
-	worked  []atomic.Int64 // last success by shard, in nanoseconds since made
-	selling atomic.Int32
-	told    atomic.Pointer[reading] // nil: no leader has told log time
+	lastSuccess  []atomic.Int64 // last success by shard, in nanoseconds since made
+	activeShards atomic.Int32
+	logTime      atomic.Pointer[logTimeSample] // nil: no leader has told log time
 
 	mu      sync.RWMutex
 	members map[NodeID]*member
@@ -56,37 +56,37 @@ type Directory struct {
 
 // member is a node with its last status. Directory.mu guards it.
 type member struct {
-	node   Node
-	asking bool // its status is being requested
-	status Status
-	err    error // of the last request; nil before the first
+	node          Node
+	statusPending bool // its status is being requested
+	status        Status
+	err           error // of the last request; nil before the first
 }
 
 // route is what is known of one shard. Directory.mu guards it.
 type route struct {
-	leader NodeID    // empty: unknown
-	term   uint64    // highest term with a leader in any status; never decreases
-	since  time.Time // the first failure since the last success; zero: none
-	reason Reason    // of the last failure
+	leader       NodeID    // empty: unknown
+	term         uint64    // highest term with a leader in any status; never decreases
+	failingSince time.Time // the first failure since the last success; zero: none
+	reason       Reason    // of the last failure
 }
 
 // NewDirectory makes a directory without members.
 func NewDirectory(cfg DirectoryConfig) *Directory {
 	ctx, cancel := context.WithCancel(context.Background())
 	d := &Directory{
-		metrics: cfg.Metrics.orNone(),
-		unled:   cfg.Leaderless,
-		made:    time.Now(),
-		cancel:  cancel,
-		stopped: make(chan struct{}),
-		wake:    make(chan struct{}, 1),
-		worked:  make([]atomic.Int64, cfg.Shards),
-		members: make(map[NodeID]*member),
-		routes:  make([]route, cfg.Shards),
+		metrics:         cfg.Metrics.orUnregistered(),
+		leaderlessSince: cfg.Leaderless,
+		createdAt:       time.Now(),
+		cancel:          cancel,
+		stopped:         make(chan struct{}),
+		wake:            make(chan struct{}, 1),
+		lastSuccess:     make([]atomic.Int64, cfg.Shards),
+		members:         make(map[NodeID]*member),
+		routes:          make([]route, cfg.Shards),
 	}
 	d.SetSelling(cfg.Shards)
-	if d.unled == nil {
-		d.unled = func(allocator.ShardID) time.Time { return time.Time{} }
+	if d.leaderlessSince == nil {
+		d.leaderlessSince = func(allocator.ShardID) time.Time { return time.Time{} }
 	}
 	go d.run(ctx)
 	return d
@@ -102,10 +102,10 @@ func (d *Directory) Close() {
 func (d *Directory) Shards() int { return len(d.routes) }
 
 // Selling is how many shards have stock, the first ones. Nobody has to ask the others for units.
-func (d *Directory) Selling() int { return int(d.selling.Load()) }
+func (d *Directory) Selling() int { return int(d.activeShards.Load()) }
 
 // SetSelling sets Selling; until then all sell.
-func (d *Directory) SetSelling(shards int) { d.selling.Store(int32(shards)) }
+func (d *Directory) SetSelling(shards int) { d.activeShards.Store(int32(shards)) }
 
 // SetMember adds or replaces a node, and asks it for leaders.
 func (d *Directory) SetMember(id NodeID, node Node) {
@@ -141,14 +141,14 @@ func (d *Directory) Member(id NodeID) (Node, bool) {
 // Leader returns the node that seems to lead a shard. If there is none, it starts a search
 // and returns false.
 func (d *Directory) Leader(shard allocator.ShardID) (NodeID, Node, bool) {
-	id, node, ok := d.leader(shard)
+	id, node, ok := d.knownLeader(shard)
 	if !ok {
 		d.Refresh()
 	}
 	return id, node, ok
 }
 
-func (d *Directory) leader(shard allocator.ShardID) (NodeID, Node, bool) {
+func (d *Directory) knownLeader(shard allocator.ShardID) (NodeID, Node, bool) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	if int(shard) >= len(d.routes) {
@@ -194,16 +194,16 @@ func (d *Directory) Forget(shard allocator.ShardID, node NodeID) {
 
 // Succeeded records that shard works.
 func (d *Directory) Succeeded(shard allocator.ShardID) {
-	if int(shard) < len(d.worked) {
-		d.worked[shard].Store(int64(time.Since(d.made)))
+	if int(shard) < len(d.lastSuccess) {
+		d.lastSuccess[shard].Store(int64(time.Since(d.createdAt)))
 	}
-	if reason, since := d.failure(shard); reason == ReasonNone && since.IsZero() {
+	if reason, since := d.lastFailure(shard); reason == ReasonNone && since.IsZero() {
 		return // the usual case, without the write lock
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if int(shard) < len(d.routes) {
-		d.routes[shard].since, d.routes[shard].reason = time.Time{}, ReasonNone
+		d.routes[shard].failingSince, d.routes[shard].reason = time.Time{}, ReasonNone
 	}
 }
 
@@ -221,15 +221,15 @@ func (d *Directory) Failed(shard allocator.ShardID, reason Reason, since time.Ti
 	}
 	r := &d.routes[shard]
 	r.reason = reason
-	if r.since.IsZero() || since.Before(r.since) {
-		r.since = since
+	if r.failingSince.IsZero() || since.Before(r.failingSince) {
+		r.failingSince = since
 	}
 }
 
-// leaderless records that the leader of shard is unknown. An earlier reason is kept,
+// recordNoLeader records that the leader of shard is unknown. An earlier reason is kept,
 // because it explains more.
-func (d *Directory) leaderless(shard allocator.ShardID) {
-	reason, _ := d.failure(shard)
+func (d *Directory) recordNoLeader(shard allocator.ShardID) {
+	reason, _ := d.lastFailure(shard)
 	if reason == ReasonNone {
 		reason = ReasonNotLeader
 	}
@@ -242,29 +242,29 @@ func (d *Directory) leaderless(shard allocator.ShardID) {
 // success, because an unused connection or an isolated replica may have been broken long
 // before.
 func (d *Directory) Trouble(shard allocator.ShardID) (Reason, time.Time) {
-	reason, since := d.failure(shard)
+	reason, since := d.lastFailure(shard)
 	if since.IsZero() {
 		return reason, since
 	}
-	if heard := d.unled(shard); !heard.IsZero() && heard.Before(since) {
-		since = heard
+	if leaderlessSince := d.leaderlessSince(shard); !leaderlessSince.IsZero() && leaderlessSince.Before(since) {
+		since = leaderlessSince
 	}
-	if int(shard) < len(d.worked) {
-		if worked := d.worked[shard].Load(); worked > 0 && since.Sub(d.made) < time.Duration(worked) {
-			since = d.made.Add(time.Duration(worked))
+	if int(shard) < len(d.lastSuccess) {
+		if lastSuccess := d.lastSuccess[shard].Load(); lastSuccess > 0 && since.Sub(d.createdAt) < time.Duration(lastSuccess) {
+			since = d.createdAt.Add(time.Duration(lastSuccess))
 		}
 	}
 	return reason, since
 }
 
-// failure returns the recorded failure of a shard.
-func (d *Directory) failure(shard allocator.ShardID) (Reason, time.Time) {
+// lastFailure returns the recorded failure of a shard.
+func (d *Directory) lastFailure(shard allocator.ShardID) (Reason, time.Time) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	if int(shard) >= len(d.routes) {
 		return ReasonNoReplica, time.Time{}
 	}
-	return d.routes[shard].reason, d.routes[shard].since
+	return d.routes[shard].reason, d.routes[shard].failingSince
 }
 
 // Refresh asks all nodes for leaders soon, in the background.
@@ -288,7 +288,7 @@ func (d *Directory) Statuses(ctx context.Context) []MemberStatus {
 	ids := d.Members()
 	var wait sync.WaitGroup
 	for _, id := range ids {
-		wait.Go(func() { d.ask(ctx, id) })
+		wait.Go(func() { d.fetchStatus(ctx, id) })
 	}
 	wait.Wait()
 	d.mu.RLock()
@@ -317,62 +317,62 @@ func (d *Directory) Members() []NodeID {
 // run asks all nodes whenever a leader is needed, at a limited rate.
 func (d *Directory) run(ctx context.Context) {
 	defer close(d.stopped)
-	var questions sync.WaitGroup
-	defer questions.Wait()
+	var requests sync.WaitGroup
+	defer requests.Wait()
 	for {
 		select {
 		case <-d.wake:
 		case <-ctx.Done():
 			return
 		}
-		d.refresh(ctx, &questions)
+		d.refresh(ctx, &requests)
 		sleep.For(ctx, refreshInterval)
 	}
 }
 
 // refresh asks all nodes that are not being asked already.
-func (d *Directory) refresh(ctx context.Context, questions *sync.WaitGroup) {
+func (d *Directory) refresh(ctx context.Context, requests *sync.WaitGroup) {
 	d.metrics.refreshes.Inc()
-	round, done := context.WithTimeout(ctx, refreshPatience)
+	round, done := context.WithTimeout(ctx, refreshRoundTimeout)
 	defer done()
-	var this sync.WaitGroup
+	var roundRequests sync.WaitGroup
 	for _, id := range d.Members() {
-		if !d.claim(id) {
+		if !d.tryBeginStatusRequest(id) {
 			continue
 		}
-		this.Add(1)
-		questions.Go(func() {
-			defer this.Done()
-			d.ask(ctx, id)
-			d.release(id)
+		roundRequests.Add(1)
+		requests.Go(func() {
+			defer roundRequests.Done()
+			d.fetchStatus(ctx, id)
+			d.endStatusRequest(id)
 		})
 	}
-	go func() { this.Wait(); done() }()
+	go func() { roundRequests.Wait(); done() }()
 	<-round.Done()
 }
 
-// claim starts a background request for a node's status; false if there is one already.
-func (d *Directory) claim(id NodeID) bool {
+// tryBeginStatusRequest starts a background request for a node's status; false if there is one already.
+func (d *Directory) tryBeginStatusRequest(id NodeID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	m, ok := d.members[id]
-	if !ok || m.asking {
+	if !ok || m.statusPending {
 		return false
 	}
-	m.asking = true
+	m.statusPending = true
 	return true
 }
 
-func (d *Directory) release(id NodeID) {
+func (d *Directory) endStatusRequest(id NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if m, ok := d.members[id]; ok {
-		m.asking = false
+		m.statusPending = false
 	}
 }
 
-// ask requests a node's status and stores it.
-func (d *Directory) ask(ctx context.Context, id NodeID) {
+// fetchStatus requests a node's status and stores it.
+func (d *Directory) fetchStatus(ctx context.Context, id NodeID) {
 	d.mu.RLock()
 	m, ok := d.members[id]
 	d.mu.RUnlock()
@@ -406,5 +406,5 @@ func (d *Directory) learnStatus(id NodeID, s *ShardStatus) {
 		r.leader = s.Leader
 	}
 	r.term = s.Term
-	d.learnTime(s)
+	d.learnLogTime(s)
 }

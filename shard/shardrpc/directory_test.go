@@ -22,7 +22,7 @@ func newTestDirectory(t *testing.T, shards int, nodes map[NodeID]Node) *Director
 }
 
 func (d *Directory) leaderName(shard allocator.ShardID) NodeID {
-	id, _, _ := d.leader(shard)
+	id, _, _ := d.knownLeader(shard)
 	return id
 }
 
@@ -53,8 +53,8 @@ func TestDirectoryKnowsLogTime(t *testing.T) {
 		status := leads("n1", 1, 0)
 		status.Shards[0].LogTime = allocator.Millis(told.UnixMilli())
 		d := newTestDirectory(t, 1, map[NodeID]Node{"n1": &fakeNode{status: status}})
-		<-time.After(timeFresh)
-		if now := d.Now(); !now.Equal(told.Add(timeFresh)) {
+		<-time.After(logTimeMaxAge)
+		if now := d.Now(); !now.Equal(told.Add(logTimeMaxAge)) {
 			t.Errorf("a second after %v it is %v", told, now)
 		}
 		<-time.After(time.Minute)

@@ -51,30 +51,30 @@ type DispatcherConfig struct {
 // There is no goroutine per proposal: it continues in callbacks of nodes and
 // timers. All methods are safe for concurrent use.
 type Dispatcher struct {
-	dir       *Directory
-	limit     int
-	metrics   *Metrics
-	attempts  *ended
-	proposals *ended
-	underWay  prometheus.Gauge
+	dir           *Directory
+	maxInFlight   int
+	metrics       *Metrics
+	attempts      *outcomeCounters
+	proposals     *outcomeCounters
+	inFlightGauge prometheus.Gauge
 
-	mu     sync.Mutex
-	flying *deadlines.Set[*inflight]
-	nextID uint64
-	closed bool
+	mu       sync.Mutex
+	inFlight *deadlines.Set[*pendingProposal]
+	nextID   uint64
+	closed   bool
 }
 
 // NewDispatcher makes a dispatcher.
 func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
-	m := cfg.Metrics.orNone()
+	m := cfg.Metrics.orUnregistered()
 	d := &Dispatcher{
-		dir: cfg.Directory, limit: cfg.MaxUnderWay, metrics: m,
-		attempts: newEnded(m.attempts), proposals: newEnded(m.proposals), underWay: m.underWay,
+		dir: cfg.Directory, maxInFlight: cfg.MaxUnderWay, metrics: m,
+		attempts: newOutcomeCounters(m.attempts), proposals: newOutcomeCounters(m.proposals), inFlightGauge: m.inFlight,
 	}
-	if d.limit <= 0 {
-		d.limit = MaxUnderWay
+	if d.maxInFlight <= 0 {
+		d.maxInFlight = MaxUnderWay
 	}
-	d.flying = deadlines.New[*inflight](d.expire)
+	d.inFlight = deadlines.New[*pendingProposal](d.expireOverdue)
 	return d
 }
 
@@ -85,10 +85,10 @@ func (d *Dispatcher) Directory() *Directory { return d.dir }
 func (d *Dispatcher) Close() {
 	d.mu.Lock()
 	d.closed = true
-	left := d.flying.Clear()
+	pending := d.inFlight.Clear()
 	d.mu.Unlock()
-	for _, f := range left {
-		f.giveUp(ReasonStopping)
+	for _, f := range pending {
+		f.abort(ReasonStopping)
 	}
 }
 
@@ -98,7 +98,7 @@ func (d *Dispatcher) Close() {
 // must not be changed afterwards.
 func (d *Dispatcher) Propose(p *Proposal) {
 	now := time.Now()
-	f := &inflight{d: d, p: p, deadline: p.Deadline, maybe: p.doubt != ReasonNone, doubt: p.doubt}
+	f := &pendingProposal{d: d, p: p, deadline: p.Deadline, maybeApplied: p.unknownReason != ReasonNone, unknownReason: p.unknownReason}
 	if f.deadline.IsZero() {
 		f.deadline = now.Add(DefaultTimeout)
 	}
@@ -106,13 +106,13 @@ func (d *Dispatcher) Propose(p *Proposal) {
 		d.finish(p, Response{Outcome: NotApplied, Reason: reason, Shard: p.Shard})
 		return
 	}
-	d.underWay.Inc()
-	f.tryAt(now)
+	d.inFlightGauge.Inc()
+	f.startAttemptAt(now)
 }
 
 // admit adds f to the proposals in flight, or returns the reason for refusing
 // it.
-func (d *Dispatcher) admit(f *inflight, now time.Time) Reason {
+func (d *Dispatcher) admit(f *pendingProposal, now time.Time) Reason {
 	switch {
 	case int(f.p.Shard) >= d.dir.Shards():
 		return ReasonInvalid
@@ -124,30 +124,30 @@ func (d *Dispatcher) admit(f *inflight, now time.Time) Reason {
 	switch {
 	case d.closed:
 		return ReasonStopping
-	case d.flying.Len() >= d.limit && !f.p.Final:
+	case d.inFlight.Len() >= d.maxInFlight && !f.p.Final:
 		return ReasonOverloaded // not for Final ones: they move the units that others wait for
 	}
 	d.nextID++
 	f.id = d.nextID
-	d.flying.Add(f.id, f.deadline, f)
+	d.inFlight.Add(f.id, f.deadline, f)
 	return ReasonNone
 }
 
-// take removes f from the proposals in flight; false if it has ended already.
-func (d *Dispatcher) take(f *inflight) bool {
+// removeInFlight removes f from the proposals in flight; false if it has ended already.
+func (d *Dispatcher) removeInFlight(f *pendingProposal) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	_, ok := d.flying.Take(f.id)
+	_, ok := d.inFlight.Take(f.id)
 	return ok
 }
 
-// expire ends the proposals past their deadline.
-func (d *Dispatcher) expire() {
+// expireOverdue ends the proposals past their deadline.
+func (d *Dispatcher) expireOverdue() {
 	d.mu.Lock()
-	over := d.flying.Due(time.Now())
+	overdue := d.inFlight.Due(time.Now())
 	d.mu.Unlock()
-	for _, f := range over {
-		f.giveUp(ReasonDeadline)
+	for _, f := range overdue {
+		f.abort(ReasonDeadline)
 	}
 }
 
@@ -172,84 +172,84 @@ func (d *Dispatcher) Do(ctx context.Context, shard allocator.ShardID, command []
 	if !ok {
 		deadline = time.Now().Add(DefaultTimeout)
 	}
-	answer, left := make(chan Response, 1), new(atomic.Bool)
+	response, abandoned := make(chan Response, 1), new(atomic.Bool)
 	d.Propose(&Proposal{
-		Shard: shard, Command: command, Deadline: deadline, Abandoned: left, Done: func(r Response) { answer <- r },
+		Shard: shard, Command: command, Deadline: deadline, Abandoned: abandoned, Done: func(r Response) { response <- r },
 	})
 	select {
-	case r := <-answer:
+	case r := <-response:
 		return r
 	case <-ctx.Done():
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return <-answer // the proposal ends now too, with a better reason
+		return <-response // the proposal ends now too, with a better reason
 	}
-	left.Store(true)
+	abandoned.Store(true)
 	return Response{Outcome: Unknown, Reason: ReasonDeadline, Shard: shard}
 }
 
-// inflight is a proposal in flight.
-type inflight struct {
-	d        *Dispatcher
-	p        *Proposal
-	deadline time.Time
-	id       uint64
-	first    Proposal // the first attempt; others are rare
+// pendingProposal is a proposal in flight.
+type pendingProposal struct {
+	d            *Dispatcher
+	p            *Proposal
+	deadline     time.Time
+	id           uint64
+	firstAttempt Proposal // the first attempt; others are rare
 
 	// mu guards the following fields. It is never held while a Node or Done is
 	// called.
-	mu      sync.Mutex
-	over    bool     // Done was or will be called
-	attempt int      // number of the last attempt
-	asked   NodeID   // node asked by the current attempt; empty if there is none
-	maybe   bool     // an attempt may have been applied
-	doubt   Reason   // reason of the last unknown outcome
-	hinted  bool     // the last attempt followed a hint
-	pauses  int      // pauses so far
-	last    Response // outcome of the last attempt
+	mu            sync.Mutex
+	finished      bool     // Done was or will be called
+	attempt       int      // number of the last attempt
+	currentNode   NodeID   // node asked by the current attempt; empty if there is none
+	maybeApplied  bool     // an attempt may have been applied
+	unknownReason Reason   // reason of the last unknown outcome
+	followedHint  bool     // the last attempt followed a hint
+	backoffs      int      // pauses so far
+	lastResponse  Response // outcome of the last attempt
 }
 
-// try starts the next attempt, if a leader is known.
-func (f *inflight) try() { f.tryAt(time.Now()) }
+// startAttempt starts the next attempt, if a leader is known.
+func (f *pendingProposal) startAttempt() { f.startAttemptAt(time.Now()) }
 
-// tryAt is try for a caller that has just read the clock.
-func (f *inflight) tryAt(now time.Time) {
-	if f.abandoned() {
-		if f.d.take(f) {
-			f.giveUp(ReasonDeadline)
+// startAttemptAt is try for a caller that has just read the clock.
+func (f *pendingProposal) startAttemptAt(now time.Time) {
+	if f.shouldAbandon() {
+		if f.d.removeInFlight(f) {
+			f.abort(ReasonDeadline)
 		}
 		return
 	}
 	id, node, ok := f.d.dir.Leader(f.p.Shard)
 	if !ok {
-		f.noLeader()
+		f.retryWithoutLeader()
 		return
 	}
 	f.mu.Lock()
-	if f.over {
+	if f.finished {
 		f.mu.Unlock()
 		return
 	}
 	f.attempt++
-	f.asked = id
+	f.currentNode = id
 	attempt := f.attempt
 	f.mu.Unlock()
 
-	p := &f.first
+	p := &f.firstAttempt
 	if attempt > 1 { // the first node may still use f.first
 		p = new(Proposal)
 	}
 	*p = *f.p
 	p.Deadline = attemptDeadline(now, f.deadline)
-	p.Done = func(r Response) { f.answered(attempt, r) }
+	p.Done = func(r Response) { f.handleResponse(attempt, r) }
 	if p.Span != nil {
-		p.trace(id)
+		p.traceAttempt(id)
 	}
 	node.Propose(p)
 }
 
-// trace makes an attempt at a node a step of the proposal's request.
-func (p *Proposal) trace(node NodeID) {
+// traceAttempt makes an attempt at a node a step of the proposal's request.
+func (p *Proposal) traceAttempt(node NodeID) {
 	span, done := p.Span.Start("propose"), p.Done
 	span.Text("stockade.node", string(node))
 	span.Number("stockade.shard", int64(p.Shard))
@@ -262,14 +262,14 @@ func (p *Proposal) trace(node NodeID) {
 	}
 }
 
-// abandoned reports whether to stop retrying because nobody waits for the outcome.
-func (f *inflight) abandoned() bool {
+// shouldAbandon reports whether to stop retrying because nobody waits for the outcome.
+func (f *pendingProposal) shouldAbandon() bool {
 	if f.p.Abandoned == nil || !f.p.Abandoned.Load() {
 		return false
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return !f.maybe || !f.p.Unkeyed
+	return !f.maybeApplied || !f.p.Unkeyed
 }
 
 // attemptDeadline is the deadline of an attempt, slightly before the proposal's.
@@ -280,164 +280,164 @@ func attemptDeadline(now, deadline time.Time) time.Time {
 	return deadline.Add(-min(deadline.Sub(now)/share, maxBackoff))
 }
 
-// answered processes an attempt's outcome. It ignores answers to earlier
+// handleResponse processes an attempt's outcome. It ignores answers to earlier
 // attempts and repeated ones, which would be bugs of a node.
-func (f *inflight) answered(attempt int, r Response) {
+func (f *pendingProposal) handleResponse(attempt int, r Response) {
 	f.d.attempts.count(r)
 	if r.Reason != ReasonStockUnreachable && r.Reason != ReasonMoved {
 		r.Shard = f.p.Shard
 	}
 	f.mu.Lock()
-	from := f.asked
+	from := f.currentNode
 	if attempt != f.attempt || from == "" {
 		f.mu.Unlock()
 		return
 	}
-	f.asked = ""
+	f.currentNode = ""
 	if r.Outcome != Applied && r.Outcome != NotApplied {
-		f.maybe, f.doubt = true, r.Reason
+		f.maybeApplied, f.unknownReason = true, r.Reason
 	}
-	f.last = r
+	f.lastResponse = r
 	f.mu.Unlock()
 
-	f.d.note(f.p.Shard, from, r)
-	switch next := nextStep(r, f.p.Once); next {
-	case stepEnd:
-		f.end(r)
-	case stepFollow:
-		f.follow(r)
-	case stepPause:
-		f.pauseFor(r)
+	f.d.updateDirectory(f.p.Shard, from, r)
+	switch next := nextAction(r, f.p.Once); next {
+	case actionComplete:
+		f.complete(r)
+	case actionFollowHint:
+		f.followHint(r)
+	case actionBackOff:
+		f.retryAfterBackoff(r)
 	}
 }
 
-// follow tries the hinted node at once, but not twice in a row: two nodes may
+// followHint tries the hinted node at once, but not twice in a row: two nodes may
 // name each other.
-func (f *inflight) follow(r Response) {
+func (f *pendingProposal) followHint(r Response) {
 	f.mu.Lock()
-	again := f.hinted
-	f.hinted = !again
+	again := f.followedHint
+	f.followedHint = !again
 	f.mu.Unlock()
 	if again {
-		f.pauseFor(r)
+		f.retryAfterBackoff(r)
 		return
 	}
-	f.try()
+	f.startAttempt()
 }
 
-// noLeader retries later. An earlier attempt's reason is kept, because it
+// retryWithoutLeader retries later. An earlier attempt's reason is kept, because it
 // explains more than that no leader is known.
-func (f *inflight) noLeader() {
+func (f *pendingProposal) retryWithoutLeader() {
 	f.mu.Lock()
-	if f.last.Reason == ReasonNone {
-		f.last.Reason = ReasonNotLeader
+	if f.lastResponse.Reason == ReasonNone {
+		f.lastResponse.Reason = ReasonNotLeader
 	}
-	last := f.last
+	last := f.lastResponse
 	f.mu.Unlock()
-	f.pauseFor(last)
+	f.retryAfterBackoff(last)
 }
 
-// pauseFor retries after a pause.
-func (f *inflight) pauseFor(r Response) {
+// retryAfterBackoff retries after a pause.
+func (f *pendingProposal) retryAfterBackoff(r Response) {
 	f.d.dir.Failed(f.p.Shard, r.Reason, r.Since)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.over {
+	if f.finished {
 		return
 	}
-	pause := min(minBackoff<<min(f.pauses, 10), maxBackoff)
-	f.pauses++
-	time.AfterFunc(pause/2+rand.N(pause/2), f.try)
+	pause := min(minBackoff<<min(f.backoffs, 10), maxBackoff)
+	f.backoffs++
+	time.AfterFunc(pause/2+rand.N(pause/2), f.startAttempt)
 }
 
-// end ends the proposal with the last attempt's outcome.
-func (f *inflight) end(r Response) {
-	if !f.d.take(f) {
+// complete ends the proposal with the last attempt's outcome.
+func (f *pendingProposal) complete(r Response) {
+	if !f.d.removeInFlight(f) {
 		return
 	}
 	f.mu.Lock()
-	f.over = true
+	f.finished = true
 	elsewhere, doubt := r.Outcome == NotApplied && r.Reason == ReasonMoved, ReasonNone
-	if f.maybe && r.Outcome != Applied {
-		doubt = f.doubt
-		r.Outcome, r.Reason = Unknown, f.doubt
+	if f.maybeApplied && r.Outcome != Applied {
+		doubt = f.unknownReason
+		r.Outcome, r.Reason = Unknown, f.unknownReason
 	}
 	f.mu.Unlock()
-	f.d.underWay.Dec()
+	f.d.inFlightGauge.Dec()
 	if elsewhere {
-		f.moved(r.Shard, doubt)
+		f.redirect(r.Shard, doubt)
 		return
 	}
 	f.d.finish(f.p, r)
 }
 
-// moved goes on at another shard, which decides the proposal since the cluster was split. doubt is why an attempt may
+// redirect goes on at another shard, which decides the proposal since the cluster was split. doubt is why an attempt may
 // have been applied.
-func (f *inflight) moved(to allocator.ShardID, doubt Reason) {
+func (f *pendingProposal) redirect(to allocator.ShardID, unknownReason Reason) {
 	next := *f.p
-	next.Cleared, next.Shard, next.Deadline, next.doubt = f.p.Shard == 0, to, f.deadline, doubt
+	next.Cleared, next.Shard, next.Deadline, next.unknownReason = f.p.Shard == 0, to, f.deadline, unknownReason
 	f.d.Propose(&next)
 }
 
-// giveUp ends a proposal, already removed from those in flight, at its deadline.
+// abort ends a proposal, already removed from those in flight, at its deadline.
 // It prefers the reason of the last failure to reason.
-func (f *inflight) giveUp(reason Reason) {
+func (f *pendingProposal) abort(reason Reason) {
 	f.mu.Lock()
-	f.over = true
+	f.finished = true
 	r := Response{Outcome: NotApplied, Reason: reason, Shard: f.p.Shard}
 	switch {
-	case f.asked != "":
+	case f.currentNode != "":
 		r.Outcome = Unknown
-	case f.maybe:
-		r.Outcome, r.Reason = Unknown, f.doubt
-	case f.last.Reason != ReasonNone && reason == ReasonDeadline:
-		r.Reason, r.Since = f.last.Reason, f.last.Since
+	case f.maybeApplied:
+		r.Outcome, r.Reason = Unknown, f.unknownReason
+	case f.lastResponse.Reason != ReasonNone && reason == ReasonDeadline:
+		r.Reason, r.Since = f.lastResponse.Reason, f.lastResponse.Since
 	}
 	f.mu.Unlock()
-	f.d.underWay.Dec()
+	f.d.inFlightGauge.Dec()
 	f.d.finish(f.p, r)
 }
 
-// step is what to do after an attempt.
-type step uint8
+// retryAction is what to do after an attempt.
+type retryAction uint8
 
 const (
-	stepEnd    step = iota // end the proposal
-	stepFollow             // try the hinted node at once
-	stepPause              // retry after a pause
+	actionComplete   retryAction = iota // end the proposal
+	actionFollowHint                    // try the hinted node at once
+	actionBackOff                       // retry after a pause
 )
 
-// nextStep decides what to do after an attempt. No other code decides about
+// nextAction decides what to do after an attempt. No other code decides about
 // retries.
-func nextStep(r Response, once bool) step {
+func nextAction(r Response, noRetry bool) retryAction {
 	switch {
 	case r.Outcome == Applied:
-		return stepEnd
+		return actionComplete
 	case r.Outcome == NotApplied:
-		return afterNotApplied(r)
-	case once:
-		return stepEnd
+		return actionAfterNotApplied(r)
+	case noRetry:
+		return actionComplete
 	}
-	return stepPause
+	return actionBackOff
 }
 
-// afterNotApplied retries if the reason may be temporary or limited to one node.
-func afterNotApplied(r Response) step {
+// actionAfterNotApplied retries if the reason may be temporary or limited to one node.
+func actionAfterNotApplied(r Response) retryAction {
 	switch r.Reason {
 	case ReasonNotLeader:
 		if r.Leader != "" {
-			return stepFollow
+			return actionFollowHint
 		}
-		return stepPause
+		return actionBackOff
 	case ReasonNotReady, ReasonNoReplica, ReasonStopping, ReasonLeadershipLost, ReasonStore, ReasonUnreachable:
-		return stepPause
+		return actionBackOff
 	default: // none, overloaded, deadline, invalid, stock unreachable, restoring, memory full, moved
-		return stepEnd
+		return actionComplete
 	}
 }
 
-// note updates the directory from an attempt's outcome.
-func (d *Dispatcher) note(shard allocator.ShardID, from NodeID, r Response) {
+// updateDirectory updates the directory from an attempt's outcome.
+func (d *Dispatcher) updateDirectory(shard allocator.ShardID, from NodeID, r Response) {
 	if r.Outcome == Applied {
 		d.dir.Succeeded(shard)
 		return

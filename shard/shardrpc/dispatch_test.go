@@ -50,11 +50,11 @@ func no(r Reason) Response { return Response{Outcome: NotApplied, Reason: r} }
 // expected outcome of the proposal.
 func TestEndOfProposals(t *testing.T) {
 	for name, c := range map[string]struct {
-		answers  []Response
-		once     bool
-		outcome  Outcome
-		reason   Reason
-		attempts int // 0: several
+		responses []Response
+		once      bool
+		outcome   Outcome
+		reason    Reason
+		attempts  int // 0: several
 	}{
 		"applied":                       {[]Response{applied}, false, Applied, ReasonNone, 1},
 		"overloaded":                    {[]Response{overloaded}, false, NotApplied, ReasonOverloaded, 1},
@@ -74,7 +74,7 @@ func TestEndOfProposals(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
-				s := &script{answers: c.answers}
+				s := &script{answers: c.responses}
 				d := cluster(t, map[NodeID]*fakeNode{"n1": {status: leads("n1", 1, 0), propose: s.propose}})
 				got := newCollected(t)
 				p := got.proposal("x", time.Second)
@@ -96,19 +96,19 @@ func TestEndOfProposals(t *testing.T) {
 // TestEveryReasonIsRepeatedOrNot has the decision for every reason: without one,
 // proposals that could succeed would fail.
 func TestEveryReasonIsRepeatedOrNot(t *testing.T) {
-	want := map[Reason]step{
-		ReasonNone: stepEnd, ReasonNotLeader: stepPause, ReasonNotReady: stepPause, ReasonNoReplica: stepPause,
-		ReasonOverloaded: stepEnd, ReasonDeadline: stepEnd, ReasonStopping: stepPause, ReasonLeadershipLost: stepPause,
-		ReasonStore: stepPause, ReasonUnreachable: stepPause, ReasonInvalid: stepEnd, ReasonStockUnreachable: stepEnd, ReasonRestoring: stepEnd,
-		ReasonMemoryFull: stepEnd,
-		ReasonMoved:      stepEnd,
+	want := map[Reason]retryAction{
+		ReasonNone: actionComplete, ReasonNotLeader: actionBackOff, ReasonNotReady: actionBackOff, ReasonNoReplica: actionBackOff,
+		ReasonOverloaded: actionComplete, ReasonDeadline: actionComplete, ReasonStopping: actionBackOff, ReasonLeadershipLost: actionBackOff,
+		ReasonStore: actionBackOff, ReasonUnreachable: actionBackOff, ReasonInvalid: actionComplete, ReasonStockUnreachable: actionComplete, ReasonRestoring: actionComplete,
+		ReasonMemoryFull: actionComplete,
+		ReasonMoved:      actionComplete,
 	}
 	for r := range Reason(outcome.Reasons) {
 		next, listed := want[r]
-		if got := nextStep(no(r), false); !listed || got != next {
+		if got := nextAction(no(r), false); !listed || got != next {
 			t.Errorf("%v: step %d, want %d (listed: %v)", r, got, next, listed)
 		}
-		if got := nextStep(Response{Outcome: Unknown, Reason: r}, true); got != stepEnd {
+		if got := nextAction(Response{Outcome: Unknown, Reason: r}, true); got != actionComplete {
 			t.Errorf("%v: an unknown outcome of a command marked Once was not final", r)
 		}
 	}

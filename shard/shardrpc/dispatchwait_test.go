@@ -16,8 +16,8 @@ func TestEveryAttemptMayWaitInLine(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		until := time.Now().Add(300 * time.Millisecond)
 		var seen []time.Time
-		answer := func(answers ...Response) func(*Proposal) {
-			s := &script{answers: answers}
+		answer := func(responses ...Response) func(*Proposal) {
+			s := &script{answers: responses}
 			return func(p *Proposal) {
 				seen = append(seen, p.WaitUntil)
 				s.propose(p)

@@ -12,8 +12,8 @@ import (
 // would deliver those events twice.
 func TestInterruptedEventsAreNotRepeated(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		interrupted := func(_ EventsRequest, take func([]byte) error) (EventsAnswer, error) {
-			_ = take([]byte("events"))
+		interrupted := func(_ EventsRequest, consume func([]byte) error) (EventsAnswer, error) {
+			_ = consume([]byte("events"))
 			return EventsAnswer{}, io.ErrUnexpectedEOF
 		}
 		dispatcher := cluster(t, map[NodeID]*fakeNode{"n1": {events: interrupted}, "n2": {events: interrupted}})

@@ -41,11 +41,11 @@ func (n *fakeNode) Buckets(_ context.Context, r BucketsRequest) ([]BucketAnswer,
 	if n.buckets != nil {
 		return n.buckets(r)
 	}
-	var answers []BucketAnswer
+	var responses []BucketAnswer
 	for _, s := range r.Shards {
-		answers = append(answers, BucketAnswer{Shard: s, Report: &allocator.BucketReport{Shard: s, SKU: r.SKU}})
+		responses = append(responses, BucketAnswer{Shard: s, Report: &allocator.BucketReport{Shard: s, SKU: r.SKU}})
 	}
-	return answers, nil
+	return responses, nil
 }
 
 func (n *fakeNode) Reservation(_ context.Context, r ReservationRequest) (ReservationAnswer, error) {
@@ -81,9 +81,9 @@ func (n *fakeNode) Open(_ context.Context, r OpenRequest) (OpenAnswer, error) {
 	return OpenAnswer{Reservations: []allocator.Reservation{fullReservation}}, nil
 }
 
-func (n *fakeNode) Events(_ context.Context, r EventsRequest, take func([]byte) error) (EventsAnswer, error) {
+func (n *fakeNode) Events(_ context.Context, r EventsRequest, consume func([]byte) error) (EventsAnswer, error) {
 	if n.events != nil {
-		return n.events(r, take)
+		return n.events(r, consume)
 	}
 	return EventsAnswer{Reason: ReasonNoReplica}, nil
 }

@@ -20,7 +20,7 @@ import (
 //	  timeout  number    milliseconds left, at most MaxTimeout
 //	  wait     number    milliseconds left to wait for units, at most MaxTimeout
 //	  claims   number, at most MaxClaims; then for each
-//	    parked number    log time in milliseconds, at most maxMillis
+//	    parked number    log time in milliseconds, at most maxLogTime
 //	    units  number    at most allocator.MaxOnHand
 //	  span     24 bytes  see trace.Span.ID
 //	  command  to the end, at most allocator.MaxCommandLen bytes
@@ -37,149 +37,149 @@ import (
 // arrival. The greeting of the connection has the version.
 
 const (
-	flagFinal = 1 << iota
+	flagNoPull = 1 << iota
 	flagWait
-	flagClaims
+	flagDemands
 	flagSpan
-	flagCleared // since format 4
-	flagsKnown  = flagFinal | flagWait | flagClaims | flagSpan | flagCleared
+	flagRedirected // since format 4
+	flagsKnown     = flagNoPull | flagWait | flagDemands | flagSpan | flagRedirected
 )
 
-// maxMillis is the latest valid log time, after the year 9999.
-const maxMillis = 1 << 50
+// maxLogTime is the latest valid log time, after the year 9999.
+const maxLogTime = 1 << 50
 
-// maxAge is the largest valid age of Since, in milliseconds: 100 years, which fits a time.Duration.
-const maxAge = 100 * 365 * 24 * 3600 * 1000
+// maxOutageAge is the largest valid age of Since, in milliseconds: 100 years, which fits a time.Duration.
+const maxOutageAge = 100 * 365 * 24 * 3600 * 1000
 
 // Errors of reading a frame; each wraps errFrame.
 var (
-	errFrame     = errors.New("corrupt frame")
-	errTruncated = fmt.Errorf("%w: truncated", errFrame)
-	errNumber    = fmt.Errorf("%w: a number is out of range", errFrame)
-	errFlags     = fmt.Errorf("%w: unknown flags", errFrame)
-	errEnum      = fmt.Errorf("%w: unknown outcome or reason", errFrame)
+	errFrame          = errors.New("corrupt frame")
+	errTruncated      = fmt.Errorf("%w: truncated", errFrame)
+	errOutOfRange     = fmt.Errorf("%w: a number is out of range", errFrame)
+	errUnknownFlags   = fmt.Errorf("%w: unknown flags", errFrame)
+	errUnknownOutcome = fmt.Errorf("%w: unknown outcome or reason", errFrame)
 )
 
-// requestItem is an encoded proposal.
-type requestItem struct {
-	final   bool
-	cleared bool
-	timeout time.Duration // whole milliseconds
-	wait    time.Duration // whole milliseconds; 0: does not wait for units
-	claims  []Claim
-	span    []byte // nil: the request is not traced
-	command []byte
+// wireRequest is an encoded proposal.
+type wireRequest struct {
+	noPull     bool
+	redirected bool
+	timeout    time.Duration // whole milliseconds
+	wait       time.Duration // whole milliseconds; 0: does not wait for units
+	demands    []Claim
+	spanID     []byte // nil: the request is not traced
+	command    []byte
 }
 
-// responseItem is an encoded answer.
-type responseItem struct {
-	age uint64 // as in the format
+// wireResponse is an encoded answer.
+type wireResponse struct {
+	outageAge uint64 // as in the format
 	Response
 }
 
 // maxHeaderLen limits an item without its command or result.
 const maxHeaderLen = 8*binary.MaxVarintLen64 + 3 + MaxNodeIDLen
 
-const maxClaimLen = 2 * binary.MaxVarintLen64
+const maxDemandLen = 2 * binary.MaxVarintLen64
 
-func (r requestItem) size() int {
-	return maxHeaderLen + len(r.claims)*maxClaimLen + len(r.span) + len(r.command)
+func (r wireRequest) size() int {
+	return maxHeaderLen + len(r.demands)*maxDemandLen + len(r.spanID) + len(r.command)
 }
 
-func (r requestItem) appendTo(b []byte) []byte {
+func (r wireRequest) appendTo(b []byte) []byte {
 	var flags byte
-	if r.final {
-		flags |= flagFinal
+	if r.noPull {
+		flags |= flagNoPull
 	}
-	if r.cleared {
-		flags |= flagCleared
+	if r.redirected {
+		flags |= flagRedirected
 	}
-	wait := appendableMillis(r.wait)
+	wait := clampedMillis(r.wait)
 	if wait > 0 {
 		flags |= flagWait
 	}
-	claims := r.claims[:min(len(r.claims), MaxClaims)]
-	if len(claims) > 0 {
-		flags |= flagClaims
+	demands := r.demands[:min(len(r.demands), MaxClaims)]
+	if len(demands) > 0 {
+		flags |= flagDemands
 	}
-	if r.span != nil {
+	if r.spanID != nil {
 		flags |= flagSpan
 	}
 	b = append(b, flags)
-	b = binary.AppendUvarint(b, appendableMillis(r.timeout))
+	b = binary.AppendUvarint(b, clampedMillis(r.timeout))
 	if wait > 0 {
 		b = binary.AppendUvarint(b, wait)
 	}
-	if len(claims) > 0 {
-		b = appendClaims(b, claims)
+	if len(demands) > 0 {
+		b = appendDemands(b, demands)
 	}
-	b = append(b, r.span...)
+	b = append(b, r.spanID...)
 	return append(b, r.command...)
 }
 
-func appendClaims(b []byte, claims []Claim) []byte {
-	b = binary.AppendUvarint(b, uint64(len(claims)))
-	for _, c := range claims {
-		b = binary.AppendUvarint(b, min(uint64(max(c.Parked, 0)), maxMillis))
+func appendDemands(b []byte, demands []Claim) []byte {
+	b = binary.AppendUvarint(b, uint64(len(demands)))
+	for _, c := range demands {
+		b = binary.AppendUvarint(b, min(uint64(max(c.Parked, 0)), maxLogTime))
 		b = binary.AppendUvarint(b, min(uint64(max(c.Units, 0)), uint64(allocator.MaxOnHand)))
 	}
 	return b
 }
 
-// appendableMillis rounds a duration to the format's range.
-func appendableMillis(d time.Duration) uint64 {
+// clampedMillis rounds a duration to the format's range.
+func clampedMillis(d time.Duration) uint64 {
 	return uint64(min(max(d, 0), MaxTimeout) / time.Millisecond)
 }
 
 // Size implements peernet.Message.
-func (r responseItem) Size() int { return maxHeaderLen + len(r.Result) }
+func (r wireResponse) Size() int { return maxHeaderLen + len(r.Result) }
 
 // AppendTo implements peernet.Message.
-func (r responseItem) AppendTo(b []byte) []byte {
+func (r wireResponse) AppendTo(b []byte) []byte {
 	b = append(b, byte(r.Outcome), byte(r.Reason))
 	b = binary.AppendUvarint(b, uint64(r.Shard))
 	b = append(b, byte(len(r.Leader)))
 	b = append(b, r.Leader...)
-	b = binary.AppendUvarint(b, r.age)
+	b = binary.AppendUvarint(b, r.outageAge)
 	return append(b, r.Result...)
 }
 
-// toResponseItem adapts r to the format. It drops a leader hint that is too long. If the result is
+// toWireResponse adapts r to the format. It drops a leader hint that is too long. If the result is
 // too long, the outcome becomes unknown.
-func toResponseItem(r Response, now time.Time) responseItem {
+func toWireResponse(r Response, now time.Time) wireResponse {
 	if len(r.Leader) > MaxNodeIDLen {
 		r.Leader = ""
 	}
 	if len(r.Result) > MaxResultLen || !r.Outcome.Valid() || !r.Reason.Valid() {
 		r = Response{Outcome: Unknown, Reason: ReasonInvalid, Shard: r.Shard}
 	}
-	item := responseItem{Response: r}
+	item := wireResponse{Response: r}
 	if !r.Since.IsZero() {
-		item.age = min(uint64(max(now.Sub(r.Since), 0)/time.Millisecond), maxAge) + 1
+		item.outageAge = min(uint64(max(now.Sub(r.Since), 0)/time.Millisecond), maxOutageAge) + 1
 	}
 	return item
 }
 
-// reader decodes a body. The slices that it returns point into it.
-type reader struct {
+// frameDecoder decodes a body. The slices that it returns point into it.
+type frameDecoder struct {
 	b   []byte
 	err error
 }
 
-func (r *reader) fail(err error) {
+func (r *frameDecoder) fail(err error) {
 	if r.err == nil {
 		r.err, r.b = err, nil
 	}
 }
 
-// number reads a varint of at most limit.
-func (r *reader) number(limit uint64) uint64 {
+// uvarint reads a varint of at most limit.
+func (r *frameDecoder) uvarint(limit uint64) uint64 {
 	v, n := binary.Uvarint(r.b)
 	switch {
 	case n == 0:
 		r.fail(errTruncated)
 	case n < 0 || v > limit:
-		r.fail(errNumber)
+		r.fail(errOutOfRange)
 	default:
 		r.b = r.b[n:]
 		return v
@@ -187,7 +187,7 @@ func (r *reader) number(limit uint64) uint64 {
 	return 0
 }
 
-func (r *reader) byte() byte {
+func (r *frameDecoder) byte() byte {
 	if len(r.b) == 0 {
 		r.fail(errTruncated)
 		return 0
@@ -198,7 +198,7 @@ func (r *reader) byte() byte {
 }
 
 // bytes returns the next n bytes without copying them.
-func (r *reader) bytes(n uint64) []byte {
+func (r *frameDecoder) bytes(n uint64) []byte {
 	if n > uint64(len(r.b)) {
 		r.fail(errTruncated)
 		return nil
@@ -208,48 +208,48 @@ func (r *reader) bytes(n uint64) []byte {
 	return v
 }
 
-func (r *reader) claims() (all []Claim) {
-	for range r.number(MaxClaims) {
+func (r *frameDecoder) demands() (all []Claim) {
+	for range r.uvarint(MaxClaims) {
 		if r.err != nil {
 			return nil
 		}
 		all = append(all, Claim{
-			Parked: allocator.Millis(r.number(maxMillis)),
-			Units:  allocator.Quantity(r.number(uint64(allocator.MaxOnHand))),
+			Parked: allocator.Millis(r.uvarint(maxLogTime)),
+			Units:  allocator.Quantity(r.uvarint(uint64(allocator.MaxOnHand))),
 		})
 	}
 	return all
 }
 
-// span reads milliseconds up to MaxTimeout.
-func (r *reader) span() time.Duration {
-	return time.Duration(r.number(uint64(MaxTimeout/time.Millisecond))) * time.Millisecond
+// duration reads milliseconds up to MaxTimeout.
+func (r *frameDecoder) duration() time.Duration {
+	return time.Duration(r.uvarint(uint64(MaxTimeout/time.Millisecond))) * time.Millisecond
 }
 
 // rest returns the remaining bytes, at most limit.
-func (r *reader) rest(limit int) []byte {
+func (r *frameDecoder) rest(limit int) []byte {
 	if len(r.b) > limit {
-		r.fail(errNumber)
+		r.fail(errOutOfRange)
 	}
 	return r.b
 }
 
 // decodeRequest decodes a request, whose command points into b.
-func decodeRequest(b []byte) (requestItem, error) {
-	r := reader{b: b}
+func decodeRequest(b []byte) (wireRequest, error) {
+	r := frameDecoder{b: b}
 	flags := r.byte()
 	if flags&^flagsKnown != 0 {
-		r.fail(errFlags)
+		r.fail(errUnknownFlags)
 	}
-	item := requestItem{final: flags&flagFinal != 0, cleared: flags&flagCleared != 0, timeout: r.span()}
+	item := wireRequest{noPull: flags&flagNoPull != 0, redirected: flags&flagRedirected != 0, timeout: r.duration()}
 	if flags&flagWait != 0 {
-		item.wait = r.span()
+		item.wait = r.duration()
 	}
-	if flags&flagClaims != 0 {
-		item.claims = r.claims()
+	if flags&flagDemands != 0 {
+		item.demands = r.demands()
 	}
 	if flags&flagSpan != 0 {
-		item.span = r.bytes(trace.IDLen)
+		item.spanID = r.bytes(trace.IDLen)
 	}
 	item.command = r.rest(allocator.MaxCommandLen)
 	return item, r.err
@@ -257,18 +257,18 @@ func decodeRequest(b []byte) (requestItem, error) {
 
 // decodeResponse decodes a response, which does not point into b.
 func decodeResponse(b []byte, now time.Time) (Response, error) {
-	r := reader{b: b}
+	r := frameDecoder{b: b}
 	v := Response{Outcome: Outcome(r.byte()), Reason: Reason(r.byte())}
 	if !v.Outcome.Valid() || !v.Reason.Valid() {
-		r.fail(errEnum)
+		r.fail(errUnknownOutcome)
 	}
-	v.Shard = allocator.ShardID(r.number(allocator.MaxShards - 1))
+	v.Shard = allocator.ShardID(r.uvarint(allocator.MaxShards - 1))
 	n := r.byte()
 	if n > MaxNodeIDLen {
-		r.fail(errNumber)
+		r.fail(errOutOfRange)
 	}
 	v.Leader = NodeID(r.bytes(uint64(n)))
-	if age := r.number(maxAge + 1); age > 0 {
+	if age := r.uvarint(maxOutageAge + 1); age > 0 {
 		v.Since = now.Add(-time.Duration(age-1) * time.Millisecond)
 	}
 	v.Result = bytes.Clone(r.rest(MaxResultLen))

@@ -20,20 +20,20 @@ import (
 
 var claims = rapid.Custom(func(t *rapid.T) Claim {
 	return Claim{
-		Parked: allocator.Millis(rapid.Int64Range(0, maxMillis).Draw(t, "parked")),
+		Parked: allocator.Millis(rapid.Int64Range(0, maxLogTime).Draw(t, "parked")),
 		Units:  allocator.Quantity(rapid.Int64Range(0, int64(allocator.MaxOnHand)).Draw(t, "units")),
 	}
 })
 
-var requestItems = rapid.Custom(func(t *rapid.T) requestItem {
-	return requestItem{
-		final:   rapid.Bool().Draw(t, "final"),
-		cleared: rapid.Bool().Draw(t, "cleared"),
-		timeout: time.Duration(rapid.Int64Range(0, int64(MaxTimeout/time.Millisecond)).Draw(t, "timeout")) * time.Millisecond,
-		wait:    time.Duration(rapid.Int64Range(0, int64(MaxTimeout/time.Millisecond)).Draw(t, "wait")) * time.Millisecond,
-		claims:  rapid.SliceOfN(claims, 0, MaxClaims).Draw(t, "claims"),
-		span:    rapid.SampledFrom([][]byte{nil, bytes.Repeat([]byte{7}, trace.IDLen)}).Draw(t, "span"),
-		command: rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "command"),
+var requestItems = rapid.Custom(func(t *rapid.T) wireRequest {
+	return wireRequest{
+		noPull:     rapid.Bool().Draw(t, "final"),
+		redirected: rapid.Bool().Draw(t, "cleared"),
+		timeout:    time.Duration(rapid.Int64Range(0, int64(MaxTimeout/time.Millisecond)).Draw(t, "timeout")) * time.Millisecond,
+		wait:       time.Duration(rapid.Int64Range(0, int64(MaxTimeout/time.Millisecond)).Draw(t, "wait")) * time.Millisecond,
+		demands:    rapid.SliceOfN(claims, 0, MaxClaims).Draw(t, "claims"),
+		spanID:     rapid.SampledFrom([][]byte{nil, bytes.Repeat([]byte{7}, trace.IDLen)}).Draw(t, "span"),
+		command:    rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "command"),
 	}
 })
 
@@ -70,7 +70,7 @@ func TestRequestsRoundTrip(t *testing.T) {
 func TestResponsesRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := responses.Draw(t, "response")
-		item := toResponseItem(want, epoch)
+		item := toWireResponse(want, epoch)
 		body := item.AppendTo(nil)
 		if len(body) > item.Size() {
 			t.Fatalf("%d bytes, more than the %d announced", len(body), item.Size())
@@ -93,17 +93,17 @@ func sameResponse(a, b Response) bool {
 // TestFrameFormat compares frames with those that nodes write in format 3: nodes of different versions
 // must understand each other.
 func TestFrameFormat(t *testing.T) {
-	request := requestItem{final: true, timeout: 2 * time.Second, command: []byte("cmd")}
-	response := toResponseItem(Response{
+	request := wireRequest{noPull: true, timeout: 2 * time.Second, command: []byte("cmd")}
+	response := toWireResponse(Response{
 		Outcome: NotApplied, Reason: ReasonNotLeader, Leader: "n2", Shard: 5, Since: epoch.Add(-time.Second), Result: []byte{7},
 	}, epoch)
-	waiting := requestItem{timeout: time.Second, wait: 700 * time.Millisecond, claims: []Claim{{300, 2}}, command: []byte("c")}
-	traced := requestItem{timeout: time.Second, span: []byte("a trace's 16 and 8 bytes"), command: []byte("c")}
+	waiting := wireRequest{timeout: time.Second, wait: 700 * time.Millisecond, demands: []Claim{{300, 2}}, command: []byte("c")}
+	traced := wireRequest{timeout: time.Second, spanID: []byte("a trace's 16 and 8 bytes"), command: []byte("c")}
 	for _, c := range []struct {
 		name, want string
 		got        []byte
 	}{
-		{"traced request", "08e807" + hex.EncodeToString(traced.span) + "63", traced.appendTo(nil)},
+		{"traced request", "08e807" + hex.EncodeToString(traced.spanID) + "63", traced.appendTo(nil)},
 		{"waiting request", "06e807bc0501ac020263", waiting.appendTo(nil)},
 		{"request", "01d00f636d64", request.appendTo(nil)},
 		{"response", "020105026e32e90707", response.AppendTo(nil)},
@@ -121,20 +121,20 @@ func TestDamageIsRefused(t *testing.T) {
 		body     []byte
 		want     error
 	}{
-		{"unknown flag", false, []byte{flagCleared << 1, 0}, errFlags},
-		{"wait too long", false, []byte{flagWait, 0, 0xff, 0xff, 0xff, 0x7f}, errNumber},
-		{"parked beyond all time", false, append(append([]byte{flagClaims, 0, 1}, bytes.Repeat([]byte{0xff}, 8)...), 0x7f, 0), errNumber},
-		{"too many claims", false, []byte{flagClaims, 0, MaxClaims + 1, 0, 0}, errNumber},
-		{"timeout too long", false, []byte{0, 0xff, 0xff, 0xff, 0x7f}, errNumber},
-		{"command longer than allowed", false, make([]byte, allocator.MaxCommandLen+3), errNumber},
-		{"endless number", false, append([]byte{0}, bytes.Repeat([]byte{0xff}, 12)...), errNumber},
+		{"unknown flag", false, []byte{flagRedirected << 1, 0}, errUnknownFlags},
+		{"wait too long", false, []byte{flagWait, 0, 0xff, 0xff, 0xff, 0x7f}, errOutOfRange},
+		{"parked beyond all time", false, append(append([]byte{flagDemands, 0, 1}, bytes.Repeat([]byte{0xff}, 8)...), 0x7f, 0), errOutOfRange},
+		{"too many claims", false, []byte{flagDemands, 0, MaxClaims + 1, 0, 0}, errOutOfRange},
+		{"timeout too long", false, []byte{0, 0xff, 0xff, 0xff, 0x7f}, errOutOfRange},
+		{"command longer than allowed", false, make([]byte, allocator.MaxCommandLen+3), errOutOfRange},
+		{"endless number", false, append([]byte{0}, bytes.Repeat([]byte{0xff}, 12)...), errOutOfRange},
 		{"cut span", false, []byte{flagSpan, 0, 1, 2}, errTruncated},
-		{"cut", false, []byte{flagClaims, 0, 1, 3}, errTruncated},
-		{"shard out of range", true, []byte{1, 0, 0x80, 0x08, 0, 0}, errNumber},
-		{"no outcome", true, []byte{0, 0, 0, 0, 0}, errEnum},
-		{"unknown reason", true, []byte{1, 200, 0, 0, 0}, errEnum},
-		{"leader too long", true, append([]byte{1, 0, 0, 200}, bytes.Repeat([]byte{'a'}, 220)...), errNumber},
-		{"result longer than allowed", true, append([]byte{1, 0, 0, 0, 0}, make([]byte, MaxResultLen+1)...), errNumber},
+		{"cut", false, []byte{flagDemands, 0, 1, 3}, errTruncated},
+		{"shard out of range", true, []byte{1, 0, 0x80, 0x08, 0, 0}, errOutOfRange},
+		{"no outcome", true, []byte{0, 0, 0, 0, 0}, errUnknownOutcome},
+		{"unknown reason", true, []byte{1, 200, 0, 0, 0}, errUnknownOutcome},
+		{"leader too long", true, append([]byte{1, 0, 0, 200}, bytes.Repeat([]byte{'a'}, 220)...), errOutOfRange},
+		{"result longer than allowed", true, append([]byte{1, 0, 0, 0, 0}, make([]byte, MaxResultLen+1)...), errOutOfRange},
 		{"cut answer", true, []byte{1, 0, 0, 2, 'n'}, errTruncated},
 	} {
 		var err error
@@ -155,12 +155,12 @@ func TestAnswersThatDoNotFitBecomeUnknown(t *testing.T) {
 		"no outcome":      {},
 		"unknown reason":  {Outcome: NotApplied, Reason: Reason(outcome.Reasons)},
 	} {
-		if got := toResponseItem(r, epoch); got.Outcome != Unknown || got.Reason != ReasonInvalid || got.Result != nil {
+		if got := toWireResponse(r, epoch); got.Outcome != Unknown || got.Reason != ReasonInvalid || got.Result != nil {
 			t.Errorf("%s: got %+v", name, got.Response)
 		}
 	}
 	long := Response{Outcome: NotApplied, Reason: ReasonNotLeader, Leader: NodeID(strings.Repeat("n", MaxNodeIDLen+1))}
-	if got := toResponseItem(long, epoch); got.Outcome != NotApplied || got.Leader != "" {
+	if got := toWireResponse(long, epoch); got.Outcome != NotApplied || got.Leader != "" {
 		t.Errorf("a hint that is too long must be left out: %+v", got.Response)
 	}
 }
@@ -172,11 +172,11 @@ const framePerByte, frameAlways = 32, 32 << 10
 // FuzzProposals decodes arbitrary bytes with both decoders. They must not panic, and accepted data
 // must be within the limits and equal after another round.
 func FuzzProposals(f *testing.F) {
-	f.Add(requestItem{final: true, timeout: time.Second, wait: time.Minute, command: []byte("abc")}.appendTo(nil))
-	f.Add(requestItem{claims: make([]Claim, MaxClaims)}.appendTo(nil))
-	f.Add(toResponseItem(Response{Outcome: Unknown, Reason: ReasonStore, Leader: "n1", Since: epoch}, epoch).AppendTo(nil))
+	f.Add(wireRequest{noPull: true, timeout: time.Second, wait: time.Minute, command: []byte("abc")}.appendTo(nil))
+	f.Add(wireRequest{demands: make([]Claim, MaxClaims)}.appendTo(nil))
+	f.Add(toWireResponse(Response{Outcome: Unknown, Reason: ReasonStore, Leader: "n1", Since: epoch}, epoch).AppendTo(nil))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		var item requestItem
+		var item wireRequest
 		var r Response
 		var errRequest, errResponse error
 		fuzzing.InProportion(t, body, framePerByte, frameAlways, func() {
@@ -184,7 +184,7 @@ func FuzzProposals(f *testing.F) {
 			r, errResponse = decodeResponse(body, epoch)
 		})
 		if errRequest == nil {
-			if item.timeout > MaxTimeout || item.wait > MaxTimeout || len(item.claims) > MaxClaims || len(item.command) > allocator.MaxCommandLen {
+			if item.timeout > MaxTimeout || item.wait > MaxTimeout || len(item.demands) > MaxClaims || len(item.command) > allocator.MaxCommandLen {
 				t.Errorf("took %+v", item)
 			}
 			if got, err := decodeRequest(item.appendTo(nil)); err != nil || !sameRequest(got, item) {
@@ -195,14 +195,14 @@ func FuzzProposals(f *testing.F) {
 			if len(r.Leader) > MaxNodeIDLen || len(r.Result) > MaxResultLen {
 				t.Errorf("took %+v", r)
 			}
-			if got, err := decodeResponse(toResponseItem(r, epoch).AppendTo(nil), epoch); err != nil || !sameResponse(got, r) {
+			if got, err := decodeResponse(toWireResponse(r, epoch).AppendTo(nil), epoch); err != nil || !sameResponse(got, r) {
 				t.Errorf("response changed: %+v, then %+v (%v)", r, got, err)
 			}
 		}
 	})
 }
 
-func sameRequest(a, b requestItem) bool {
-	return a.final == b.final && a.timeout == b.timeout && a.wait == b.wait && slices.Equal(a.claims, b.claims) &&
-		bytes.Equal(a.span, b.span) && bytes.Equal(a.command, b.command)
+func sameRequest(a, b wireRequest) bool {
+	return a.noPull == b.noPull && a.timeout == b.timeout && a.wait == b.wait && slices.Equal(a.demands, b.demands) &&
+		bytes.Equal(a.spanID, b.spanID) && bytes.Equal(a.command, b.command)
 }

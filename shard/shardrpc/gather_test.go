@@ -64,13 +64,13 @@ func TestBucketsRepeatsWhatIsMissing(t *testing.T) {
 			if tries++; tries == 1 {
 				return nil, errors.New("no luck")
 			}
-			answers, _ := (&fakeNode{}).Buckets(t.Context(), r)
+			responses, _ := (&fakeNode{}).Buckets(t.Context(), r)
 			if tries == 2 { // one shard is not ready yet
-				answers[0] = BucketAnswer{Shard: r.Shards[0], Reason: ReasonNotReady}
+				responses[0] = BucketAnswer{Shard: r.Shards[0], Reason: ReasonNotReady}
 			} else if len(r.Shards) != 1 {
 				t.Errorf("asked again for %v", r.Shards)
 			}
-			return answers, nil
+			return responses, nil
 		}
 		d := twoNodes(n1, n2)
 		all := d.Buckets(t.Context(), "a", false)

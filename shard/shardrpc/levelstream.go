@@ -19,14 +19,14 @@ const maxLevelStreams = 4
 
 var errNoStream = errors.New("the stock level stream has ended")
 
-// levelsPoll is a LevelsRequest on a stream.
-type levelsPoll struct {
+// levelsStreamRequest is a LevelsRequest on a stream.
+type levelsStreamRequest struct {
 	Stream uint64 `json:"Stream"`
 	LevelsRequest
 }
 
-// clientLevels is a LevelStream on a connection.
-type clientLevels struct {
+// clientLevelStream is a LevelStream on a connection.
+type clientLevelStream struct {
 	client *Client
 	conn   *peernet.Conn
 	stream uint64
@@ -36,34 +36,34 @@ type clientLevels struct {
 func (c *Client) Levels(context.Context) (LevelStream, error) {
 	conn := c.peer.Current()
 	if conn == nil {
-		return nil, c.failed("levels", ErrUnreachable)
+		return nil, c.wrapError("levels", ErrUnreachable)
 	}
-	return &clientLevels{c, conn, c.streams.Add(1)}, nil
+	return &clientLevelStream{c, conn, c.levelStreamCount.Add(1)}, nil
 }
 
-// poll is a request on a stream.
-type poll struct {
-	answer []byte
-	done   chan error // buffered
+// pendingPoll is a request on a stream.
+type pendingPoll struct {
+	body []byte
+	done chan error // buffered
 }
 
 // Answered implements peernet.Caller.
-func (p *poll) Answered(answer []byte, err error) {
-	p.answer = bytes.Clone(answer)
+func (p *pendingPoll) Answered(body []byte, err error) {
+	p.body = bytes.Clone(body)
 	p.done <- err
 }
 
 // Poll implements LevelStream.
-func (s *clientLevels) Poll(ctx context.Context, r LevelsRequest) (reply LevelsReply, err error) {
+func (s *clientLevelStream) Poll(ctx context.Context, r LevelsRequest) (reply LevelsReply, err error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(MaxTimeout)
 	}
-	request, err := peerhttp.Encode(levelsPoll{s.stream, r})
+	request, err := peerhttp.Encode(levelsStreamRequest{s.stream, r})
 	if err != nil {
 		return reply, err
 	}
-	p := poll{done: make(chan error, 1)}
+	p := pendingPoll{done: make(chan error, 1)}
 	s.conn.Call(peernet.Header{Kind: peernet.KindLevels}, peernet.Text(request), deadline, 0, &p)
 	select {
 	case err = <-p.done:
@@ -71,9 +71,9 @@ func (s *clientLevels) Poll(ctx context.Context, r LevelsRequest) (reply LevelsR
 		err = ctx.Err()
 	}
 	if err == nil {
-		reply, err = decodeLevels(p.answer)
+		reply, err = decodeLevels(p.body)
 	}
-	return reply, s.client.failed("levels", err)
+	return reply, s.client.wrapError("levels", err)
 }
 
 func decodeLevels(b []byte) (reply LevelsReply, err error) {
@@ -82,8 +82,8 @@ func decodeLevels(b []byte) (reply LevelsReply, err error) {
 	}
 	for i := range reply.Shards {
 		for k := range reply.Shards[i].Changed {
-			if !usable(&reply.Shards[i].Changed[k]) {
-				return LevelsReply{}, errReport
+			if !isValidReport(&reply.Shards[i].Changed[k]) {
+				return LevelsReply{}, errInvalidReport
 			}
 		}
 	}
@@ -95,12 +95,12 @@ type levelServer struct {
 	endpoint *peernet.Endpoint
 	node     Node
 
-	mu   sync.Mutex
-	open map[*peernet.Conn][]*servedLevels // oldest first
+	mu      sync.Mutex
+	streams map[*peernet.Conn][]*serverLevelStream // oldest first
 }
 
-// servedLevels is the server's side of a stream.
-type servedLevels struct {
+// serverLevelStream is the server's side of a stream.
+type serverLevelStream struct {
 	stream uint64
 	mu     sync.Mutex // guards levels
 	levels LevelStream
@@ -110,24 +110,24 @@ type servedLevels struct {
 func (s *levelServer) serve(r peernet.Request) error {
 	body, from, call := r.Keep(), r.From, r.Call
 	return s.endpoint.Go(func(ctx context.Context) {
-		answer, err := s.answer(ctx, from, body)
+		response, err := s.handlePoll(ctx, from, body)
 		if err != nil {
 			from.Refuse(call, err)
 		} else {
-			from.Answer(call, peernet.Text(answer))
+			from.Answer(call, peernet.Text(response))
 		}
 	})
 }
 
-func (s *levelServer) answer(ctx context.Context, from *peernet.Conn, body []byte) ([]byte, error) {
-	var r levelsPoll
+func (s *levelServer) handlePoll(ctx context.Context, from *peernet.Conn, body []byte) ([]byte, error) {
+	var r levelsStreamRequest
 	if err := peerhttp.Decode(body, &r); err != nil {
 		return nil, err
 	}
 	if !r.valid() {
-		return nil, errBounds
+		return nil, errLimitExceeded
 	}
-	served, err := s.find(ctx, from, r.Stream, r.Probe == 1)
+	served, err := s.findOrOpenStream(ctx, from, r.Stream, r.Probe == 1)
 	if err != nil {
 		return nil, err
 	}
@@ -140,11 +140,11 @@ func (s *levelServer) answer(ctx context.Context, from *peernet.Conn, body []byt
 	return peerhttp.Encode(reply)
 }
 
-// find returns a stream of a connection; its first poll opens it.
-func (s *levelServer) find(ctx context.Context, from *peernet.Conn, stream uint64, first bool) (*servedLevels, error) {
+// findOrOpenStream returns a stream of a connection; its first poll opens it.
+func (s *levelServer) findOrOpenStream(ctx context.Context, from *peernet.Conn, stream uint64, first bool) (*serverLevelStream, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, served := range s.open[from] {
+	for _, served := range s.streams[from] {
 		if served.stream == stream {
 			return served, nil
 		}
@@ -156,11 +156,11 @@ func (s *levelServer) find(ctx context.Context, from *peernet.Conn, stream uint6
 	if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(s.open, func(c *peernet.Conn, _ []*servedLevels) bool { return c.Ended() })
-	served := &servedLevels{stream: stream, levels: levels}
-	if open := s.open[from]; len(open) == maxLevelStreams {
-		s.open[from] = slices.Delete(open, 0, 1) // the oldest
+	maps.DeleteFunc(s.streams, func(c *peernet.Conn, _ []*serverLevelStream) bool { return c.Ended() })
+	served := &serverLevelStream{stream: stream, levels: levels}
+	if open := s.streams[from]; len(open) == maxLevelStreams {
+		s.streams[from] = slices.Delete(open, 0, 1) // the oldest
 	}
-	s.open[from] = append(s.open[from], served)
+	s.streams[from] = append(s.streams[from], served)
 	return served, nil
 }

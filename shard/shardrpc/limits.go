@@ -50,16 +50,16 @@ const (
 )
 
 const (
-	// maxConnOpen limits the unanswered proposals of one connection. It is what one router sends at
+	// maxPendingPerConn limits the unanswered proposals of one connection. It is what one router sends at
 	// most: 16,384 in flight, and twice 8,192 that wait for units. More are refused, except Final
 	// ones, which may bring the units that the others wait for, and of which there are few.
-	maxConnOpen = 32_768
+	maxPendingPerConn = 32_768
 
-	// maxClientPending limits the unanswered proposals of one client, except Final ones: what a
+	// maxPendingPerClient limits the unanswered proposals of one client, except Final ones: what a
 	// node accepts per connection, and as many in transit.
-	maxClientPending = 2 * maxConnOpen
+	maxPendingPerClient = 2 * maxPendingPerConn
 
-	// maxRate limits a shard's demand in units per second: the largest quantity, a hundred thousand
+	// maxDemandRate limits a shard's demand in units per second: the largest quantity, a hundred thousand
 	// times.
-	maxRate = 1e14
+	maxDemandRate = 1e14
 )

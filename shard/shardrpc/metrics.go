@@ -11,7 +11,7 @@ type Metrics struct {
 	connects   *prometheus.CounterVec // by result
 	attempts   *prometheus.CounterVec // by outcome, reason
 	proposals  *prometheus.CounterVec // by outcome, reason
-	underWay   prometheus.Gauge
+	inFlight   prometheus.Gauge
 	refreshes  prometheus.Counter
 	readRounds prometheus.Counter
 }
@@ -32,7 +32,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Name: "stockade_dispatch_proposals_total",
 			Help: "Commands sent to shards, by final outcome and reason after all retries.",
 		}, []string{"outcome", "reason"}),
-		underWay: prometheus.NewGauge(prometheus.GaugeOpts{
+		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "stockade_dispatch_under_way",
 			Help: "Commands currently being sent to shards.",
 		}),
@@ -46,13 +46,13 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}),
 	}
 	if r != nil {
-		r.MustRegister(m.connects, m.attempts, m.proposals, m.underWay, m.refreshes, m.readRounds)
+		r.MustRegister(m.connects, m.attempts, m.proposals, m.inFlight, m.refreshes, m.readRounds)
 	}
 	return m
 }
 
-// orNone allows nil Metrics.
-func (m *Metrics) orNone() *Metrics {
+// orUnregistered allows nil Metrics.
+func (m *Metrics) orUnregistered() *Metrics {
 	if m == nil {
 		return NewMetrics(nil)
 	}
@@ -63,11 +63,11 @@ func (m *Metrics) orNone() *Metrics {
 // broken.
 func (m *Metrics) Connect(result string) { m.connects.WithLabelValues(result).Inc() }
 
-// ended counts by outcome and reason without looking up labels.
-type ended [Unknown + 1][outcome.Reasons]prometheus.Counter
+// outcomeCounters counts by outcome and reason without looking up labels.
+type outcomeCounters [Unknown + 1][outcome.Reasons]prometheus.Counter
 
-func newEnded(v *prometheus.CounterVec) *ended {
-	e := new(ended)
+func newOutcomeCounters(v *prometheus.CounterVec) *outcomeCounters {
+	e := new(outcomeCounters)
 	for o := Applied; o <= Unknown; o++ {
 		for r := range Reason(outcome.Reasons) {
 			if o == Applied && r != ReasonNone {
@@ -79,7 +79,7 @@ func newEnded(v *prometheus.CounterVec) *ended {
 	return e
 }
 
-func (e *ended) count(r Response) {
+func (e *outcomeCounters) count(r Response) {
 	switch {
 	case !r.Outcome.Valid() || !r.Reason.Valid():
 		e[Unknown][ReasonInvalid].Inc()

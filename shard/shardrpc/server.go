@@ -9,15 +9,15 @@ import (
 	"stockade/shard/transport/peerhttp"
 )
 
-var errBounds = errors.New("the request exceeds a limit")
+var errLimitExceeded = errors.New("the request exceeds a limit")
 
 // Register has a node answer the reads of other nodes and routers. See Serve for proposals.
 func Register(mux *http.ServeMux, node Node) {
-	handle(mux, "/buckets", node.Buckets)
-	handle(mux, "/skus", node.SKUs)
-	handle(mux, "/exist", node.Exist)
-	handle(mux, "/open", node.Open)
-	handle(mux, "/bulk-job", node.BulkJob)
+	handleValidated(mux, "/buckets", node.Buckets)
+	handleValidated(mux, "/skus", node.SKUs)
+	handleValidated(mux, "/exist", node.Exist)
+	handleValidated(mux, "/open", node.Open)
+	handleValidated(mux, "/bulk-job", node.BulkJob)
 	peerhttp.Handle(mux, "/reservation", node.Reservation)
 	peerhttp.Handle(mux, "/samples", node.Samples)
 	peerhttp.Handle(mux, "/history", node.History)
@@ -26,24 +26,24 @@ func Register(mux *http.ServeMux, node Node) {
 		if err != nil {
 			return s, err
 		}
-		return s, r.mismatch(s)
+		return s, r.checkIdentity(s)
 	})
-	peerhttp.HandleEach(mux, "/events", func(ctx context.Context, r EventsRequest, send func(eventsPart) error) error {
-		a, err := node.Events(ctx, r, func(entries []byte) error { return send(eventsPart{Entries: entries}) })
+	peerhttp.HandleEach(mux, "/events", func(ctx context.Context, r EventsRequest, send func(eventsChunk) error) error {
+		a, err := node.Events(ctx, r, func(entries []byte) error { return send(eventsChunk{Entries: entries}) })
 		if err != nil {
 			return err
 		}
-		return send(eventsPart{EventsAnswer: a})
+		return send(eventsChunk{EventsAnswer: a})
 	})
 }
 
-// handle serves requests that are within the limits.
-func handle[Q interface{ valid() bool }, A any](mux *http.ServeMux, path string, answer func(context.Context, Q) (A, error)) {
+// handleValidated serves requests that are within the limits.
+func handleValidated[Q interface{ valid() bool }, A any](mux *http.ServeMux, path string, handler func(context.Context, Q) (A, error)) {
 	peerhttp.Handle(mux, path, func(ctx context.Context, q Q) (a A, err error) {
 		if !q.valid() {
-			return a, errBounds
+			return a, errLimitExceeded
 		}
-		return answer(ctx, q)
+		return handler(ctx, q)
 	})
 }
 
@@ -54,8 +54,8 @@ type statusRequest struct {
 	Cluster string `json:"Cluster"`
 }
 
-// mismatch returns an error if this is not the node that was meant.
-func (r statusRequest) mismatch(self Status) error {
+// checkIdentity returns an error if this is not the node that was meant.
+func (r statusRequest) checkIdentity(self Status) error {
 	if r.Node != "" && self.Node != "" && r.Node != self.Node {
 		return fmt.Errorf("this is node %q, not %q", self.Node, r.Node)
 	}
@@ -65,8 +65,8 @@ func (r statusRequest) mismatch(self Status) error {
 	return nil
 }
 
-// eventsPart is a part of the answer to an EventsRequest. The last one has no entries.
-type eventsPart struct {
+// eventsChunk is a part of the answer to an EventsRequest. The last one has no entries.
+type eventsChunk struct {
 	Entries []byte `json:"Entries"`
 	EventsAnswer
 }

@@ -46,10 +46,10 @@ func TestDocumentFixtures(t *testing.T) {
 		Open             OpenRequest
 		OpenAnswer       OpenAnswer
 		Events           EventsRequest
-		EventsPart       eventsPart
+		EventsPart       eventsChunk
 		Status           statusRequest
 		StatusAnswer     Status
-		Levels           levelsPoll
+		Levels           levelsStreamRequest
 		LevelsReply      LevelsReply
 		BulkJob          BulkJobRequest
 		BulkJobAnswer    BulkJobAnswer
@@ -94,7 +94,7 @@ func TestReports(t *testing.T) {
 	} {
 		report = fullReport
 		change()
-		if _, err := read(); !errors.Is(err, errReport) {
+		if _, err := read(); !errors.Is(err, errInvalidReport) {
 			t.Errorf("%+v was taken: %v", report, err)
 		}
 	}
@@ -112,9 +112,9 @@ func TestEventsTravel(t *testing.T) {
 	broken := errors.New("it broke")
 	parts := []string{"one", strings.Repeat("two", 50_000), "three"}
 	var fails error
-	node := &fakeNode{status: leads("n1", 1, 0), events: func(r EventsRequest, take func([]byte) error) (EventsAnswer, error) {
+	node := &fakeNode{status: leads("n1", 1, 0), events: func(r EventsRequest, consume func([]byte) error) (EventsAnswer, error) {
 		for _, p := range parts {
-			if err := take([]byte(p)); err != nil {
+			if err := consume([]byte(p)); err != nil {
 				return EventsAnswer{}, err
 			}
 		}
@@ -170,7 +170,7 @@ func FuzzRequests(f *testing.F) {
 	for i, r := range []any{
 		BucketsRequest{SKU: "a", Shards: make([]allocator.ShardID, MaxBucketsPerRequest+1)}, ReservationRequest{ID: fullReservation.ID},
 		SKUsRequest{Limit: MaxSKUsPerRequest + 1}, ExistRequest{SKUs: make([]allocator.SKU, 5000)}, OpenRequest{Limit: 3}, 7,
-		statusRequest{Node: "n1"}, EventsRequest{From: events.Now}, levelsPoll{1, LevelsRequest{Probe: 1, Add: []allocator.SKU{"a"}}},
+		statusRequest{Node: "n1"}, EventsRequest{From: events.Now}, levelsStreamRequest{1, LevelsRequest{Probe: 1, Add: []allocator.SKU{"a"}}},
 	} {
 		b, err := peerhttp.Encode(r)
 		if err != nil {
@@ -181,8 +181,8 @@ func FuzzRequests(f *testing.F) {
 	f.Fuzz(func(t *testing.T, which byte, body []byte) {
 		node := strict(t)
 		if which %= byte(len(paths) + 1); int(which) == len(paths) {
-			s := levelServer{node: node, open: make(map[*peernet.Conn][]*servedLevels)}
-			fuzzing.InProportion(t, body, requestPerByte, always, func() { _, _ = s.answer(t.Context(), nil, body) })
+			s := levelServer{node: node, streams: make(map[*peernet.Conn][]*serverLevelStream)}
+			fuzzing.InProportion(t, body, requestPerByte, always, func() { _, _ = s.handlePoll(t.Context(), nil, body) })
 			return
 		}
 		mux := http.NewServeMux()

@@ -73,15 +73,15 @@ func (f *Filter) Takes(sku allocator.SKU, p *allocator.Policy, name func() strin
 		return false
 	}
 	for _, word := range f.Words {
-		if !contains(string(sku), word) && !contains(name(), word) {
+		if !containsFold(string(sku), word) && !containsFold(name(), word) {
 			return false
 		}
 	}
 	return true
 }
 
-// contains reports whether a text has a word of lower case in any case. Most texts are ASCII, and need no copy.
-func contains(text, word string) bool {
+// containsFold reports whether a text has a word of lower case in any case. Most texts are ASCII, and need no copy.
+func containsFold(text, word string) bool {
 	for i := range len(text) {
 		if text[i] >= utf8.RuneSelf {
 			return strings.Contains(strings.ToLower(text), word)
@@ -115,15 +115,15 @@ func (r SKUsRequest) Of(view *ledger.View, names ledger.Names) (a SKUsAnswer) {
 }
 
 // productName is api.NameIn for what an anchor keeps. A search reads a million of them, of which most have nothing but the name.
-func productName(kept []byte, composed bool) (name string) {
-	if rest, only := bytes.CutPrefix(kept, []byte(`{"name":"`)); only && bytes.IndexAny(rest, `"\`) == len(rest)-2 {
+func productName(metadata []byte, isBundle bool) (name string) {
+	if rest, only := bytes.CutPrefix(metadata, []byte(`{"name":"`)); only && bytes.IndexAny(rest, `"\`) == len(rest)-2 {
 		return string(rest[:len(rest)-2])
 	}
 	var members map[string]json.RawMessage
-	if !bytes.Contains(kept, []byte(`"name":"`)) || json.Unmarshal(kept, &members) != nil {
+	if !bytes.Contains(metadata, []byte(`"name":"`)) || json.Unmarshal(metadata, &members) != nil {
 		return ""
 	}
-	if composed {
+	if isBundle {
 		return productName(members["metadata"], false)
 	}
 	_ = json.Unmarshal(members["name"], &name) // it may be something else

@@ -31,16 +31,16 @@ type StockQuery struct {
 //
 // Unlike Buckets, ReadStock does not wait for an election. It lists a shard without a reachable leader as missing.
 func (d *Dispatcher) ReadStock(ctx context.Context, query StockQuery) []Gathered {
-	g := &gathering{
-		d:       d,
-		asked:   BucketsRequest{SKU: query.SKUs[0], More: query.SKUs[1:], Strong: query.Strong, Packed: true},
-		answers: make([]BucketAnswer, d.dir.Selling()),
+	g := &bucketRead{
+		d:         d,
+		request:   BucketsRequest{SKU: query.SKUs[0], More: query.SKUs[1:], Strong: query.Strong, Packed: true},
+		responses: make([]BucketAnswer, d.dir.Selling()),
 	}
 	finished := make(chan struct{})
 	go func() { // ends with ctx at the latest
 		defer close(finished)
 		for range stockReadRounds {
-			g.round(ctx)
+			g.runRound(ctx)
 			if ctx.Err() != nil || len(g.result().Missing) == 0 {
 				return
 			}
@@ -60,17 +60,17 @@ func (d *Dispatcher) ReadStock(ctx context.Context, query StockQuery) []Gathered
 }
 
 // stockResults arranges the responses received so far by SKU.
-func (g *gathering) stockResults(skus []allocator.SKU) []Gathered {
+func (g *bucketRead) stockResults(skus []allocator.SKU) []Gathered {
 	g.mu.Lock()
-	answers := slices.Clone(g.answers)
+	responses := slices.Clone(g.responses)
 	g.mu.Unlock()
 
 	results := make([]Gathered, len(skus))
 	for i := range results {
-		results[i].Cut = make(allocator.Cut, 0, len(answers))
+		results[i].Cut = make(allocator.Cut, 0, len(responses))
 	}
-	for shard := range answers {
-		reports, ok := answers[shard].stockReports(skus)
+	for shard := range responses {
+		reports, ok := responses[shard].stockReports(skus)
 		for i := range results {
 			if ok {
 				results[i].Cut = append(results[i].Cut, reports[i])
@@ -106,9 +106,9 @@ func (a *BucketAnswer) stockReports(skus []allocator.SKU) ([]allocator.BucketRep
 
 // readSkippedSKUs completes the responses of a format 3 node, which ignores BucketsRequest.More, with one request
 // per SKU. A shard that does not report every SKU keeps an incomplete response and counts as missing.
-func readSkippedSKUs(ctx context.Context, node Node, request BucketsRequest, answers []BucketAnswer) {
+func readSkippedSKUs(ctx context.Context, node Node, request BucketsRequest, responses []BucketAnswer) {
 	skipped := func(a BucketAnswer) bool { return a.Report != nil && len(a.Packed) == 0 && len(a.Levels) == 0 }
-	if !slices.ContainsFunc(answers, skipped) {
+	if !slices.ContainsFunc(responses, skipped) {
 		return
 	}
 	bySKU := make([][]BucketAnswer, len(request.More))
@@ -122,10 +122,10 @@ func readSkippedSKUs(ctx context.Context, node Node, request BucketsRequest, ans
 		})
 	}
 	requests.Wait()
-	for i := range answers {
+	for i := range responses {
 		for _, single := range bySKU {
 			if i < len(single) && single[i].Report != nil {
-				answers[i].Levels = append(answers[i].Levels, *single[i].Report)
+				responses[i].Levels = append(responses[i].Levels, *single[i].Report)
 			}
 		}
 	}

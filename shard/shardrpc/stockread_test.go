@@ -33,7 +33,7 @@ func stockLevel(shard allocator.ShardID, sku allocator.SKU) allocator.BucketRepo
 
 // stockNode returns a node that responds like a node of the given format version.
 func stockNode(t *testing.T, version int, requests *atomic.Int64) *fakeNode {
-	return &fakeNode{buckets: func(request BucketsRequest) (answers []BucketAnswer, _ error) {
+	return &fakeNode{buckets: func(request BucketsRequest) (responses []BucketAnswer, _ error) {
 		requests.Add(1)
 		if !request.Strong {
 			t.Errorf("expected a linearizable read, got %+v", request)
@@ -49,9 +49,9 @@ func stockNode(t *testing.T, version int, requests *atomic.Int64) *fakeNode {
 					answer.Levels = append(answer.Levels, level(sku))
 				}
 			}
-			answers = append(answers, answer)
+			responses = append(responses, answer)
 		}
-		return answers, nil
+		return responses, nil
 	}}
 }
 
@@ -84,11 +84,11 @@ func TestReadStockFromNodesOfEveryFormat(t *testing.T) {
 
 func TestReadStockDoesNotWaitForAnElection(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		leaderless := &fakeNode{buckets: func(request BucketsRequest) (answers []BucketAnswer, _ error) {
+		leaderless := &fakeNode{buckets: func(request BucketsRequest) (responses []BucketAnswer, _ error) {
 			for _, shard := range request.Shards {
-				answers = append(answers, BucketAnswer{Shard: shard, Reason: ReasonNotLeader})
+				responses = append(responses, BucketAnswer{Shard: shard, Reason: ReasonNotLeader})
 			}
-			return answers, nil
+			return responses, nil
 		}}
 		d := twoNodes(stockNode(t, 6, new(atomic.Int64)), leaderless)
 		defer d.Directory().Close()

@@ -13,9 +13,9 @@ import (
 // Disk is the files of a recording at one moment.
 type Disk struct {
 	recording *Recording
-	at        int
-	top       *node
-	syncs     map[int]*syncing
+	nextStep  int
+	root      *node
+	syncs     map[int]*pendingSync
 }
 
 // node is a file or a directory.
@@ -28,19 +28,19 @@ type node struct {
 	// Of a directory: its names as they are read, as they were synced, and what was
 	// changed since, in order.
 	names, durable map[string]*node
-	changes        []change
+	changes        []dirChange
 
-	latest int // the youngest sync that has ended
+	lastSyncID int // the youngest sync that has ended
 }
 
-// change is a change of a directory's names; a file that moves has two of them at once.
-type change struct {
+// dirChange is a change of a directory's names; a file that moves has two of them at once.
+type dirChange struct {
 	set, unset string
 	node       *node
 }
 
-// syncing is a sync that is under way: what it writes is what there was when it began.
-type syncing struct {
+// pendingSync is a sync that is under way: what it writes is what there was when it began.
+type pendingSync struct {
 	node    *node
 	content []byte
 	names   map[string]*node
@@ -51,13 +51,13 @@ func newDir() *node { return &node{dir: true, names: map[string]*node{}, durable
 
 // Disk is what there was before the first step: an empty directory.
 func (r *Recording) Disk() *Disk {
-	return &Disk{recording: r, top: newDir(), syncs: map[int]*syncing{}}
+	return &Disk{recording: r, root: newDir(), syncs: map[int]*pendingSync{}}
 }
 
 // DiskOn is a disk that has what is in a directory, all of it synced, before the first step.
 func (r *Recording) DiskOn(dir string) (*Disk, error) {
 	d := r.Disk()
-	return d, d.top.load(dir)
+	return d, d.root.load(dir)
 }
 
 // load takes a directory for what is on the disk.
@@ -86,24 +86,24 @@ func (n *node) load(dir string) error {
 // perhaps in another directory, and found all files as they can be read at this moment.
 func (d *Disk) Continue(r *Recording) {
 	clear(d.syncs)
-	d.recording, d.at = r, 0
-	d.top.forgetSyncs()
+	d.recording, d.nextStep = r, 0
+	d.root.resetSyncIDs()
 }
 
-// forgetSyncs makes all syncs so far older than those of the next recording, whose numbers begin anew.
-func (n *node) forgetSyncs() {
-	n.latest = 0
+// resetSyncIDs makes all syncs so far older than those of the next recording, whose numbers begin anew.
+func (n *node) resetSyncIDs() {
+	n.lastSyncID = 0
 	for _, child := range n.names {
-		child.forgetSyncs()
+		child.resetSyncIDs()
 	}
 }
 
 // Go repeats steps until that many have been made.
 func (d *Disk) Go(to int) error {
-	for ; d.at < to; d.at++ {
-		s := d.recording.steps[d.at]
-		if err := s.do(d); err != nil {
-			return fmt.Errorf("step %d, %s: %w", d.at, s, err)
+	for ; d.nextStep < to; d.nextStep++ {
+		s := d.recording.steps[d.nextStep]
+		if err := s.apply(d); err != nil {
+			return fmt.Errorf("step %d, %s: %w", d.nextStep, s, err)
 		}
 	}
 	return nil
@@ -118,14 +118,14 @@ func (d *Disk) Content(name string) []byte {
 	return n.content
 }
 
-var errNotThere = errors.New("there is no such file")
+var errNoSuchFile = errors.New("there is no such file")
 
 func (d *Disk) find(path string) (*node, error) {
-	n := d.top
+	n := d.root
 	rest := strings.TrimPrefix(path, d.recording.root)
 	for _, name := range strings.FieldsFunc(rest, func(c rune) bool { return c == '/' }) {
 		if n = n.names[name]; n == nil {
-			return nil, errNotThere
+			return nil, errNoSuchFile
 		}
 	}
 	return n, nil
@@ -137,13 +137,13 @@ func (d *Disk) parent(path string) (dir *node, name string, err error) {
 	return dir, filepath.Base(path), err
 }
 
-// change changes a directory's names.
-func (n *node) change(c change) {
+// addChange changes a directory's names.
+func (n *node) addChange(c dirChange) {
 	n.changes = append(n.changes, c)
 	c.apply(n.names)
 }
 
-func (c change) apply(names map[string]*node) {
+func (c dirChange) apply(names map[string]*node) {
 	if c.unset != "" {
 		delete(names, c.unset)
 	}
@@ -154,16 +154,16 @@ func (c change) apply(names map[string]*node) {
 
 // step is something that was done.
 type step interface {
-	do(d *Disk) error
+	apply(d *Disk) error
 	fmt.Stringer
 }
 
 type (
 	create struct{ path string }
 	write  struct {
-		path string
-		at   int64 // -1: the end
-		b    []byte
+		path   string
+		offset int64 // -1: the end
+		b      []byte
 	}
 	resize struct {
 		path   string
@@ -175,71 +175,71 @@ type (
 	makeDir   struct{ path string }
 	beginSync struct {
 		path string
-		no   int
+		id   int
 	}
-	endSync struct{ no int }
+	endSync struct{ id int }
 )
 
 func (s *create) String() string { return "create " + s.path }
 func (s *write) String() string {
-	return fmt.Sprintf("write %d bytes at %d of %s", len(s.b), s.at, s.path)
+	return fmt.Sprintf("write %d bytes at %d of %s", len(s.b), s.offset, s.path)
 }
 func (s *resize) String() string    { return fmt.Sprintf("make %s %d bytes long", s.path, s.size) }
 func (s *rename) String() string    { return "rename " + s.from + " to " + filepath.Base(s.to) }
 func (s *remove) String() string    { return "remove " + s.path }
 func (s *makeDir) String() string   { return "make directory " + s.path }
-func (s *beginSync) String() string { return fmt.Sprintf("begin sync %d of %s", s.no, s.path) }
-func (s *endSync) String() string   { return fmt.Sprintf("end sync %d", s.no) }
+func (s *beginSync) String() string { return fmt.Sprintf("begin sync %d of %s", s.id, s.path) }
+func (s *endSync) String() string   { return fmt.Sprintf("end sync %d", s.id) }
 
-func (s *create) do(d *Disk) error {
+func (s *create) apply(d *Disk) error {
 	dir, name, err := d.parent(s.path)
 	if err == nil && dir.names[name] == nil {
-		dir.change(change{set: name, node: &node{}})
+		dir.addChange(dirChange{set: name, node: &node{}})
 	}
 	return err
 }
 
-func (s *makeDir) do(d *Disk) error {
+func (s *makeDir) apply(d *Disk) error {
 	if s.path == d.recording.root {
 		return nil
 	}
 	dir, name, err := d.parent(s.path)
 	if err == nil {
-		dir.change(change{set: name, node: newDir()})
+		dir.addChange(dirChange{set: name, node: newDir()})
 	}
 	return err
 }
 
-func (s *remove) do(d *Disk) error {
+func (s *remove) apply(d *Disk) error {
 	if s.path == d.recording.root {
 		return nil
 	}
 	dir, name, err := d.parent(s.path)
 	if err == nil {
-		dir.change(change{unset: name})
+		dir.addChange(dirChange{unset: name})
 	}
 	return err
 }
 
-func (s *rename) do(d *Disk) error {
+func (s *rename) apply(d *Disk) error {
 	dir, name, err := d.parent(s.from)
 	if err != nil {
 		return err
 	}
 	moved := dir.names[name]
 	if moved == nil {
-		return errNotThere
+		return errNoSuchFile
 	}
-	dir.change(change{unset: name, set: filepath.Base(s.to), node: moved})
+	dir.addChange(dirChange{unset: name, set: filepath.Base(s.to), node: moved})
 	return nil
 }
 
-func (s *write) do(d *Disk) error {
+func (s *write) apply(d *Disk) error {
 	n, err := d.find(s.path)
 	if err != nil {
 		return err
 	}
-	at := s.at
+	at := s.offset
 	if at < 0 {
 		at = int64(len(n.content))
 	}
@@ -255,7 +255,7 @@ func (n *node) grow(size int64) {
 	}
 }
 
-func (s *resize) do(d *Disk) error {
+func (s *resize) apply(d *Disk) error {
 	n, err := d.find(s.path)
 	if err != nil {
 		return err
@@ -267,22 +267,22 @@ func (s *resize) do(d *Disk) error {
 	return nil
 }
 
-func (s *beginSync) do(d *Disk) error {
+func (s *beginSync) apply(d *Disk) error {
 	n, err := d.find(s.path)
 	if err == nil {
-		d.syncs[s.no] = &syncing{node: n, content: slices.Clone(n.content), names: maps.Clone(n.names), changes: len(n.changes)}
+		d.syncs[s.id] = &pendingSync{node: n, content: slices.Clone(n.content), names: maps.Clone(n.names), changes: len(n.changes)}
 	}
 	return err
 }
 
-func (s *endSync) do(d *Disk) error {
-	w := d.syncs[s.no]
-	delete(d.syncs, s.no)
+func (s *endSync) apply(d *Disk) error {
+	w := d.syncs[s.id]
+	delete(d.syncs, s.id)
 	n := w.node
-	if s.no < n.latest { // a younger one was faster, and wrote more
+	if s.id < n.lastSyncID { // a younger one was faster, and wrote more
 		return nil
 	}
-	n.latest = s.no
+	n.lastSyncID = s.id
 	if !n.dir {
 		n.synced = w.content
 		return nil
@@ -290,7 +290,7 @@ func (s *endSync) do(d *Disk) error {
 	n.durable = w.names
 	n.changes = slices.Clone(n.changes[w.changes:])
 	for no, other := range d.syncs { // these begin later in what is left
-		if other.node == n && no != s.no {
+		if other.node == n && no != s.id {
 			other.changes = max(0, other.changes-w.changes)
 		}
 	}

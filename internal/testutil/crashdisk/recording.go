@@ -25,28 +25,28 @@ import (
 	"strings"
 )
 
-// calls are the system calls that change a file, or the place of its next write. Some of them this package
+// tracedSyscalls are the system calls that change a file, or the place of its next write. Some of them this package
 // can't repeat: they are recorded so that Read refuses them.
-const calls = "openat,write,read,lseek,pwrite64,ftruncate,fallocate,renameat,renameat2,unlinkat,mkdirat,fsync,fdatasync," +
+const tracedSyscalls = "openat,write,read,lseek,pwrite64,ftruncate,fallocate,renameat,renameat2,unlinkat,mkdirat,fsync,fdatasync," +
 	"open,creat,writev,pwritev,pwritev2,truncate,rename,unlink,mkdir,rmdir,link,linkat,symlink,symlinkat," +
 	"copy_file_range,sendfile,splice,sync,syncfs,sync_file_range"
 
-// longest is the longest buffer that is recorded as a whole.
-const longest = 64 << 20
+// maxRecordedBuffer is the longest buffer that is recorded as a whole.
+const maxRecordedBuffer = 64 << 20
 
 // Command is the command line that records into a file what a command does.
 func Command(file string, command ...string) []string {
 	return append([]string{
-		"strace", "-f", "-y", "-xx", "-s", strconv.Itoa(longest), "--seccomp-bpf", "-e", "trace=" + calls, "-e", "signal=none", "-o", file,
+		"strace", "-f", "-y", "-xx", "-s", strconv.Itoa(maxRecordedBuffer), "--seccomp-bpf", "-e", "trace=" + tracedSyscalls, "-e", "signal=none", "-o", file,
 	}, command...)
 }
 
 // Recording is what processes did to the files below a directory, in the order of the
 // calls' ends.
 type Recording struct {
-	root    string
-	steps   []step
-	renames []int // the steps that change names
+	root        string
+	steps       []step
+	nameChanges []int // the steps that change names
 }
 
 // Len is the number of its steps.
@@ -56,31 +56,31 @@ func (r *Recording) Len() int { return len(r.steps) }
 func (r *Recording) Step(i int) string { return r.steps[i].String() }
 
 // Find reports whether a step says something that matches.
-func (r *Recording) Find(says *regexp.Regexp) bool {
-	return slices.ContainsFunc(r.steps, func(s step) bool { return says.MatchString(s.String()) })
+func (r *Recording) Find(pattern *regexp.Regexp) bool {
+	return slices.ContainsFunc(r.steps, func(s step) bool { return pattern.MatchString(s.String()) })
 }
 
 // Moment draws when the power fails, as the number of steps before that. Every other moment follows a change of
 // names: such changes are few, and what is wrong with one can be seen until the next sync only.
 func (r *Recording) Moment(random *rand.Rand) int {
-	if len(r.renames) == 0 || random.IntN(2) == 0 {
+	if len(r.nameChanges) == 0 || random.IntN(2) == 0 {
 		return random.IntN(len(r.steps) + 1)
 	}
-	return r.renames[random.IntN(len(r.renames))] + 1
+	return r.nameChanges[random.IntN(len(r.nameChanges))] + 1
 }
 
 // Read reads what strace wrote about the files below root. A call that changes one of them
 // and that is not known here is an error, as is one that the recording cut short.
 func Read(from io.Reader, root string) (*Recording, error) {
-	p := &parser{root: root, begun: map[string]string{}, syncs: map[string]int{}, files: map[string]*open{}}
+	p := &parser{root: root, unfinishedCalls: map[string]string{}, syncs: map[string]int{}, files: map[string]*openFile{}}
 	lines := bufio.NewReaderSize(from, 1<<20)
 	for n := 1; ; n++ {
 		line, err := lines.ReadString('\n')
 		if errors.Is(err, io.EOF) {
-			return &Recording{root: root, steps: p.steps, renames: p.renames}, nil
+			return &Recording{root: root, steps: p.steps, nameChanges: p.nameChanges}, nil
 		}
 		if err == nil {
-			err = p.line(strings.TrimSuffix(line, "\n"))
+			err = p.parseLine(strings.TrimSuffix(line, "\n"))
 		}
 		if err != nil {
 			return nil, fmt.Errorf("line %d of the recording: %w", n, err)
@@ -90,18 +90,18 @@ func Read(from io.Reader, root string) (*Recording, error) {
 
 // parser makes steps from lines.
 type parser struct {
-	root    string
-	steps   []step
-	renames []int
-	begun   map[string]string // by thread: a call that is under way, as far as it was recorded
-	syncs   map[string]int    // by thread: the sync that is under way
-	count   int               // of syncs
-	files   map[string]*open  // by descriptor
+	root            string
+	steps           []step
+	nameChanges     []int
+	unfinishedCalls map[string]string    // by thread: a call that is under way, as far as it was recorded
+	syncs           map[string]int       // by thread: the sync that is under way
+	syncCount       int                  // of syncs
+	files           map[string]*openFile // by descriptor
 }
 
-// open is an open file.
-type open struct {
-	at     int64
+// openFile is an open file.
+type openFile struct {
+	offset int64
 	append bool
 }
 
@@ -110,8 +110,8 @@ const (
 	resumed    = " resumed>"
 )
 
-// line reads a line: a thread and a whole call, or the begin or the end of one.
-func (p *parser) line(line string) error {
+// parseLine reads a line: a thread and a whole call, or the begin or the end of one.
+func (p *parser) parseLine(line string) error {
 	thread, text, ok := strings.Cut(line, " ")
 	text = strings.TrimLeft(text, " ")
 	switch {
@@ -121,21 +121,21 @@ func (p *parser) line(line string) error {
 		return nil // a signal; an exit
 	case strings.HasSuffix(text, unfinished):
 		begin := strings.TrimSuffix(text, unfinished)
-		p.begun[thread] = begin
+		p.unfinishedCalls[thread] = begin
 		return p.beginSync(thread, begin)
 	case strings.HasPrefix(text, "<... "):
 		_, rest, ok := strings.Cut(text, resumed)
-		begin, known := p.begun[thread]
+		begin, known := p.unfinishedCalls[thread]
 		if !ok || !known {
 			return fmt.Errorf("the end of a call without its begin: %.100q", line)
 		}
-		delete(p.begun, thread)
-		return p.call(thread, begin+rest)
+		delete(p.unfinishedCalls, thread)
+		return p.parseCall(thread, begin+rest)
 	}
 	if err := p.beginSync(thread, text); err != nil {
 		return err
 	}
-	return p.call(thread, text)
+	return p.parseCall(thread, text)
 }
 
 // beginSync notes that a sync begins: what is written from now on it need not write.
@@ -144,18 +144,18 @@ func (p *parser) beginSync(thread, text string) error {
 	if name != "fsync" && name != "fdatasync" {
 		return nil
 	}
-	path, ok, err := p.descriptor(args)
+	path, ok, err := p.descriptorPath(args)
 	if err != nil || !ok {
 		return err
 	}
-	p.count++
-	p.syncs[thread] = p.count
-	p.add(&beginSync{path, p.count})
+	p.syncCount++
+	p.syncs[thread] = p.syncCount
+	p.add(&beginSync{path, p.syncCount})
 	return nil
 }
 
-// call reads a call that has ended.
-func (p *parser) call(thread, text string) error {
+// parseCall reads a call that has ended.
+func (p *parser) parseCall(thread, text string) error {
 	name, rest, ok := strings.Cut(text, "(")
 	at := strings.LastIndex(rest, ") ")
 	if !ok || at < 0 {
@@ -172,20 +172,20 @@ func (p *parser) call(thread, text string) error {
 			return fmt.Errorf("a buffer of %s was cut short", name)
 		}
 	}
-	if err := p.known(name, thread, args, result); err != nil {
+	if err := p.dispatchCall(name, thread, args, result); err != nil {
 		return fmt.Errorf("%.200s: %w", text, err)
 	}
 	return nil
 }
 
-func (p *parser) known(name, thread string, args []string, result string) error {
+func (p *parser) dispatchCall(name, thread string, args []string, result string) error {
 	switch name {
 	case "openat":
 		return p.openat(args, result)
 	case "write":
 		return p.write(args, result)
 	case "read", "lseek":
-		return p.move(name, args, result)
+		return p.updateOffset(name, args, result)
 	case "pwrite64":
 		return p.pwrite(args, result)
 	case "ftruncate":
@@ -195,9 +195,9 @@ func (p *parser) known(name, thread string, args []string, result string) error 
 	case "renameat", "renameat2":
 		return p.rename(args)
 	case "unlinkat":
-		return p.onName(args, func(path string) step { return &remove{path} })
+		return p.addPathStep(args, func(path string) step { return &remove{path} })
 	case "mkdirat":
-		return p.onName(args, func(path string) step { return &makeDir{path} })
+		return p.addPathStep(args, func(path string) step { return &makeDir{path} })
 	case "fsync", "fdatasync":
 		if sync, ok := p.syncs[thread]; ok {
 			delete(p.syncs, thread)
@@ -205,7 +205,7 @@ func (p *parser) known(name, thread string, args []string, result string) error 
 		}
 		return nil
 	}
-	if strings.Contains(strings.Join(args, ","), hexadecimal(p.root)) {
+	if strings.Contains(strings.Join(args, ","), hexEscape(p.root)) {
 		return errors.New("this call is not known")
 	}
 	return nil
@@ -214,29 +214,29 @@ func (p *parser) known(name, thread string, args []string, result string) error 
 func (p *parser) add(s step) {
 	switch s.(type) {
 	case *create, *makeDir, *rename, *remove:
-		p.renames = append(p.renames, len(p.steps))
+		p.nameChanges = append(p.nameChanges, len(p.steps))
 	}
 	p.steps = append(p.steps, s)
 }
 
-// below reports whether a path is one of ours.
-func (p *parser) below(path string) bool {
+// isUnderRoot reports whether a path is one of ours.
+func (p *parser) isUnderRoot(path string) bool {
 	return path == p.root || strings.HasPrefix(path, p.root+"/")
 }
 
-// descriptor gives the path of a descriptor; not ok: it is none of ours, or was removed.
-func (p *parser) descriptor(arg string) (path string, ok bool, err error) {
+// descriptorPath gives the path of a descriptor; not ok: it is none of ours, or was removed.
+func (p *parser) descriptorPath(arg string) (path string, ok bool, err error) {
 	_, rest, found := strings.Cut(arg, "<")
 	end := strings.LastIndex(rest, ">")
 	if !found || end < 0 || strings.Contains(rest, "(deleted)") || !strings.HasPrefix(rest, `\x`) {
 		return "", false, nil
 	}
 	path, err = unhex(rest[:end])
-	return path, p.below(path), err
+	return path, p.isUnderRoot(path), err
 }
 
-// name gives the path of a directory's descriptor and a name.
-func (p *parser) name(dir, name string) (path string, ok bool, err error) {
+// resolvePath gives the path of a directory's descriptor and a name.
+func (p *parser) resolvePath(dir, name string) (path string, ok bool, err error) {
 	if path, err = unhex(strings.Trim(name, `"`)); err != nil {
 		return "", false, err
 	}
@@ -249,20 +249,20 @@ func (p *parser) name(dir, name string) (path string, ok bool, err error) {
 		path = filepath.Join(base, path)
 	}
 	path = filepath.Clean(path)
-	return path, p.below(path), nil
+	return path, p.isUnderRoot(path), nil
 }
 
-// onName adds a step for a call on a name.
-func (p *parser) onName(args []string, make func(path string) step) error {
-	path, ok, err := p.name(args[0], args[1])
+// addPathStep adds a step for a call on a name.
+func (p *parser) addPathStep(args []string, newStep func(path string) step) error {
+	path, ok, err := p.resolvePath(args[0], args[1])
 	if ok && err == nil {
-		p.add(make(path))
+		p.add(newStep(path))
 	}
 	return err
 }
 
 func (p *parser) openat(args []string, result string) error {
-	path, ok, err := p.name(args[0], args[1])
+	path, ok, err := p.resolvePath(args[0], args[1])
 	if err != nil || !ok {
 		return err
 	}
@@ -274,14 +274,14 @@ func (p *parser) openat(args []string, result string) error {
 		p.add(&resize{path, 0, true})
 	}
 	fd, _, _ := strings.Cut(result, "<")
-	p.files[fd] = &open{append: strings.Contains(flags, "O_APPEND")}
+	p.files[fd] = &openFile{append: strings.Contains(flags, "O_APPEND")}
 	return nil
 }
 
-// written is what a call has written to which of our files, which may be less than it was
+// parseWrite is what a call has written to which of our files, which may be less than it was
 // given; not ok: to none.
-func (p *parser) written(args []string, result string) (path string, b []byte, ok bool, err error) {
-	path, ok, err = p.descriptor(args[0])
+func (p *parser) parseWrite(args []string, result string) (path string, b []byte, ok bool, err error) {
+	path, ok, err = p.descriptorPath(args[0])
 	if err != nil || !ok {
 		return "", nil, false, err
 	}
@@ -297,7 +297,7 @@ func (p *parser) written(args []string, result string) (path string, b []byte, o
 }
 
 func (p *parser) write(args []string, result string) error {
-	path, b, ok, err := p.written(args, result)
+	path, b, ok, err := p.parseWrite(args, result)
 	if err != nil || !ok {
 		return err
 	}
@@ -309,30 +309,30 @@ func (p *parser) write(args []string, result string) error {
 	case f.append:
 		p.add(&write{path, -1, b})
 	default:
-		p.add(&write{path, f.at, b})
-		f.at += int64(len(b))
+		p.add(&write{path, f.offset, b})
+		f.offset += int64(len(b))
 	}
 	return nil
 }
 
-// move follows where a file is written next.
-func (p *parser) move(name string, args []string, result string) error {
+// updateOffset follows where a file is written next.
+func (p *parser) updateOffset(name string, args []string, result string) error {
 	fd, _, _ := strings.Cut(args[0], "<")
-	_, ok, err := p.descriptor(args[0])
+	_, ok, err := p.descriptorPath(args[0])
 	f := p.files[fd]
 	if err != nil || !ok || f == nil {
 		return err
 	}
 	n, err := strconv.ParseInt(result, 10, 64)
 	if name == "read" {
-		n += f.at
+		n += f.offset
 	}
-	f.at = n
+	f.offset = n
 	return err
 }
 
 func (p *parser) pwrite(args []string, result string) error {
-	path, b, ok, err := p.written(args, result)
+	path, b, ok, err := p.parseWrite(args, result)
 	if err != nil || !ok {
 		return err
 	}
@@ -359,7 +359,7 @@ func (p *parser) fallocate(args []string) error {
 }
 
 func (p *parser) resize(fd, size string, shrink bool) error {
-	path, ok, err := p.descriptor(fd)
+	path, ok, err := p.descriptorPath(fd)
 	if err != nil || !ok {
 		return err
 	}
@@ -369,11 +369,11 @@ func (p *parser) resize(fd, size string, shrink bool) error {
 }
 
 func (p *parser) rename(args []string) error {
-	from, ok, err := p.name(args[0], args[1])
+	from, ok, err := p.resolvePath(args[0], args[1])
 	if err != nil {
 		return err
 	}
-	to, also, err := p.name(args[2], args[3])
+	to, also, err := p.resolvePath(args[2], args[3])
 	switch {
 	case err != nil || !ok && !also:
 		return err
@@ -392,7 +392,7 @@ func unhex(text string) (string, error) {
 	}
 	b := make([]byte, len(text)/4)
 	for i := range b {
-		high, low := digit(text[4*i+2]), digit(text[4*i+3])
+		high, low := hexDigit(text[4*i+2]), hexDigit(text[4*i+3])
 		if text[4*i] != '\\' || text[4*i+1] != 'x' || high < 0 || low < 0 {
 			return "", fmt.Errorf("%.40q is no text of hexadecimal escapes", text)
 		}
@@ -401,7 +401,7 @@ func unhex(text string) (string, error) {
 	return string(b), nil
 }
 
-func digit(c byte) int {
+func hexDigit(c byte) int {
 	switch {
 	case '0' <= c && c <= '9':
 		return int(c - '0')
@@ -411,8 +411,8 @@ func digit(c byte) int {
 	return -1
 }
 
-// hexadecimal is a text as unhex reads it.
-func hexadecimal(text string) string {
+// hexEscape is a text as unhex reads it.
+func hexEscape(text string) string {
 	var b strings.Builder
 	for i := range len(text) {
 		fmt.Fprintf(&b, `\x%02x`, text[i])

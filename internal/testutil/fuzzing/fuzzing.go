@@ -19,10 +19,10 @@ func Allocated(f func()) uint64 {
 
 // InProportion calls f, which decodes input, and fails the test if it allocates more than
 // perByte for each byte of input plus always.
-func InProportion(t testing.TB, input []byte, perByte, always uint64, f func()) {
+func InProportion(t testing.TB, input []byte, perByte, baseBytes uint64, f func()) {
 	t.Helper()
 	size := uint64(len(input)) // f may change input
-	if took, most := Allocated(f), size*perByte+always; took > most {
-		t.Errorf("%d bytes were taken from the heap for %d bytes of input: at most %d are in proportion", took, size, most)
+	if allocated, limit := Allocated(f), size*perByte+baseBytes; allocated > limit {
+		t.Errorf("%d bytes were taken from the heap for %d bytes of input: at most %d are in proportion", allocated, size, limit)
 	}
 }

@@ -16,13 +16,13 @@ import (
 
 // Network is a network. All methods are safe for concurrent use.
 type Network struct {
-	wires *Wires // nil: what is sent arrives at once
+	links *Wires // nil: what is sent arrives at once
 
-	mu        sync.Mutex
-	listeners map[string]*listener
-	conns     map[*conn]bool
-	cut       map[string]bool // hosts that reach nobody and are reached by nobody
-	limit     map[string]int  // by host: writes of so many bytes to it vanish; 0: none do
+	mu            sync.Mutex
+	listeners     map[string]*listener
+	conns         map[*conn]bool
+	isolated      map[string]bool // hosts that reach nobody and are reached by nobody
+	dropThreshold map[string]int  // by host: writes of so many bytes to it vanish; 0: none do
 }
 
 // New makes a network on which what is sent arrives at once.
@@ -31,23 +31,23 @@ func New() *Network { return NewOver(nil) }
 // NewOver makes a network over wires.
 func NewOver(w *Wires) *Network {
 	return &Network{
-		wires: w, listeners: map[string]*listener{}, conns: map[*conn]bool{}, cut: map[string]bool{}, limit: map[string]int{},
+		links: w, listeners: map[string]*listener{}, conns: map[*conn]bool{}, isolated: map[string]bool{}, dropThreshold: map[string]int{},
 	}
 }
 
 // Wires are what the network runs over; nil: what is sent arrives at once.
-func (n *Network) Wires() *Wires { return n.wires }
+func (n *Network) Wires() *Wires { return n.links }
 
 // Host is the network as one host sees it.
 func (n *Network) Host(name string) *Host { return &Host{n, name} }
 
 // Isolate cuts a host off, or connects it again. Open streams break.
-func (n *Network) Isolate(host string, cut bool) {
+func (n *Network) Isolate(host string, isolate bool) {
 	n.mu.Lock()
-	n.cut[host] = cut
+	n.isolated[host] = isolate
 	var broken []*conn
 	for c := range n.conns {
-		if cut && (c.from == host || c.to == host) {
+		if isolate && (c.from == host || c.to == host) {
 			broken = append(broken, c)
 		}
 	}
@@ -61,7 +61,7 @@ func (n *Network) Isolate(host string, cut bool) {
 func (n *Network) Isolated(host string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.cut[host]
+	return n.isolated[host]
 }
 
 // Swallow has the network lose what is written to a host in pieces of at least
@@ -69,7 +69,7 @@ func (n *Network) Isolated(host string) bool {
 func (n *Network) Swallow(host string, limit int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.limit[host] = limit
+	n.dropThreshold[host] = limit
 }
 
 // Break closes all streams between two hosts, as a middlebox that restarts does.
@@ -108,16 +108,16 @@ func (h *Host) Listen(addr string) (net.Listener, error) {
 // Dial connects to an address, whoever is there. Between hosts of which one does not hear the other
 // it takes until ctx ends, or until they do.
 func (h *Host) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
-	if err := h.net.wires.shake(ctx, h.name, addr); err != nil {
+	if err := h.net.links.waitConnectable(ctx, h.name, addr); err != nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}
 	h.net.mu.Lock()
 	l := h.net.listeners[addr]
-	if l == nil || h.net.cut[h.name] || h.net.cut[addr] {
+	if l == nil || h.net.isolated[h.name] || h.net.isolated[addr] {
 		h.net.mu.Unlock()
 		return nil, fmt.Errorf("dial %s: connection refused", addr)
 	}
-	a, b := h.net.wires.pipe(h.name, addr)
+	a, b := h.net.links.pipe(h.name, addr)
 	near := &conn{Conn: a, net: h.net, from: h.name, to: addr, peer: addr}
 	far := &conn{Conn: b, net: h.net, from: h.name, to: addr, peer: h.name}
 	h.net.conns[near], h.net.conns[far] = true, true
@@ -173,7 +173,7 @@ type conn struct {
 	net      *Network
 	from, to string // who dialled whom
 	peer     string // who reads what is written here
-	lost     bool   // nothing gets through any more; net.mu
+	dropping bool   // nothing gets through any more; net.mu
 }
 
 // RemoteAddr implements net.Conn.
@@ -181,9 +181,9 @@ func (c *conn) RemoteAddr() net.Addr { return address(c.peer) }
 
 func (c *conn) Write(b []byte) (int, error) {
 	c.net.mu.Lock()
-	limit := c.net.limit[c.peer]
-	c.lost = c.lost || limit > 0 && len(b) >= limit
-	lost := c.lost
+	limit := c.net.dropThreshold[c.peer]
+	c.dropping = c.dropping || limit > 0 && len(b) >= limit
+	lost := c.dropping
 	c.net.mu.Unlock()
 	if lost {
 		return len(b), nil

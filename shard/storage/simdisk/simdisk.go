@@ -26,8 +26,8 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// sector is what a disk writes as a whole.
-const sector = 512
+// sectorSize is what a disk writes as a whole.
+const sectorSize = 512
 
 // Errors of a disk, as a kernel would say them.
 var (
@@ -43,26 +43,26 @@ type Disk struct {
 	real     wal.Files
 	syncTime func() time.Duration
 
-	mu      sync.Mutex // guards what follows, and is held while a file is changed
-	rand    *rand.Rand
-	pending map[string]*pending // by path: what is not on the disk yet
-	off     bool
-	failing bool // syncs
-	full    bool
-	stalled chan struct{} // closed when syncs go on; nil: they do
+	mu         sync.Mutex // guards what follows, and is held while a file is changed
+	rand       *rand.Rand
+	unsynced   map[string]*unsyncedFile // by path: what is not on the disk yet
+	poweredOff bool
+	failSyncs  bool // syncs
+	full       bool
+	stalled    chan struct{} // closed when syncs go on; nil: they do
 }
 
 var _ wal.Files = (*Disk)(nil)
 
-// pending is what of a file is not on the disk.
-type pending struct {
-	sectors map[int64]*unsynced
+// unsyncedFile is what of a file is not on the disk.
+type unsyncedFile struct {
+	sectors map[int64]*unsyncedSector
 }
 
-// unsynced is a sector whose content on the disk is not the file's.
-type unsynced struct {
-	disk  []byte
-	dirty bool // the next sync writes it; not so after a sync failed, as with a kernel
+// unsyncedSector is a sector whose content on the disk is not the file's.
+type unsyncedSector struct {
+	onDisk []byte
+	dirty  bool // the next sync writes it; not so after a sync failed, as with a kernel
 }
 
 // New makes a disk whose syncs take what syncTime says, in the time of the test.
@@ -70,7 +70,7 @@ type unsynced struct {
 func New(seed uint64, syncTime func() time.Duration) *Disk {
 	return &Disk{
 		real: wal.OS{}, syncTime: syncTime,
-		rand: rand.New(rand.NewPCG(seed, 1)), pending: make(map[string]*pending),
+		rand: rand.New(rand.NewPCG(seed, 1)), unsynced: make(map[string]*unsyncedFile),
 	}
 }
 
@@ -79,7 +79,7 @@ func New(seed uint64, syncTime func() time.Duration) *Disk {
 func (d *Disk) Fail(fail bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.failing = fail
+	d.failSyncs = fail
 }
 
 // Fill makes writes fail for want of room, or work again.
@@ -108,7 +108,7 @@ func (d *Disk) PowerOff() {
 	d.Stall(false)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.off = true
+	d.poweredOff = true
 }
 
 // Leftover is how a power failure treats what was not synced.
@@ -119,39 +119,39 @@ const (
 	Nothing    Leftover = iota // all of them are lost
 	Everything                 // all of them made it
 	Sectors                    // some sectors did, in any order: torn writes
-	leftovers
+	numCrashModes
 )
 
 // Draw draws one of them.
 func (d *Disk) Draw() Leftover {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return Leftover(d.rand.IntN(int(leftovers)))
+	return Leftover(d.rand.IntN(int(numCrashModes)))
 }
 
 // Lose makes to, a copy of the disk's directory from, look as after a power failure, and
 // returns how many sectors were not synced. The disk must be off.
-func (d *Disk) Lose(from, to string, left Leftover) (lost int, err error) {
+func (d *Disk) Lose(from, to string, mode Leftover) (lost int, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.off {
+	if !d.poweredOff {
 		return 0, errors.New("the disk still has power")
 	}
-	for _, path := range slices.Sorted(maps.Keys(d.pending)) {
+	for _, path := range slices.Sorted(maps.Keys(d.unsynced)) {
 		name, err := filepath.Rel(from, path)
 		if err != nil {
 			return lost, err
 		}
-		lost += len(d.pending[path].sectors)
-		if err := d.lose(filepath.Join(to, name), d.pending[path], left); err != nil {
+		lost += len(d.unsynced[path].sectors)
+		if err := d.revertUnsynced(filepath.Join(to, name), d.unsynced[path], mode); err != nil {
 			return lost, err
 		}
 	}
 	return lost, nil
 }
 
-// lose puts back into one file what the disk has of it, but for newer sectors that reached the disk.
-func (d *Disk) lose(path string, p *pending, left Leftover) error {
+// revertUnsynced puts back into one file what the disk has of it, but for newer sectors that reached the disk.
+func (d *Disk) revertUnsynced(path string, p *unsyncedFile, mode Leftover) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil // somebody removed it, not by way of the disk
@@ -161,9 +161,9 @@ func (d *Disk) lose(path string, p *pending, left Leftover) error {
 	}
 	for _, at := range slices.Sorted(maps.Keys(p.sectors)) {
 		s := p.sectors[at]
-		made := s.dirty && (left == Everything || left == Sectors && d.rand.IntN(2) == 0)
-		if !made && err == nil {
-			_, err = f.WriteAt(s.disk, at)
+		persisted := s.dirty && (mode == Everything || mode == Sectors && d.rand.IntN(2) == 0)
+		if !persisted && err == nil {
+			_, err = f.WriteAt(s.onDisk, at)
 		}
 	}
 	return errors.Join(err, f.Close())
@@ -175,40 +175,40 @@ func (d *Disk) lose(path string, p *pending, left Leftover) error {
 func (d *Disk) Killed(from, to string) (*Disk, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.off {
+	if !d.poweredOff {
 		return nil, errors.New("the disk still has power")
 	}
 	again := New(d.rand.Uint64(), d.syncTime)
-	again.failing, again.full = d.failing, d.full
-	for path, p := range d.pending {
+	again.failSyncs, again.full = d.failSyncs, d.full
+	for path, p := range d.unsynced {
 		name, err := filepath.Rel(from, path)
 		if err != nil {
 			return nil, err
 		}
-		again.pending[filepath.Join(to, name)] = p
+		again.unsynced[filepath.Join(to, name)] = p
 	}
 	return again, nil
 }
 
 // List implements wal.Files.
 func (d *Disk) List(dir string) ([]string, error) {
-	if d.without() {
+	if d.isPoweredOff() {
 		return nil, ErrIO
 	}
 	return d.real.List(dir)
 }
 
-func (d *Disk) without() bool {
+func (d *Disk) isPoweredOff() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.off
+	return d.poweredOff
 }
 
 // Create implements wal.Files.
 func (d *Disk) Create(path string, size int64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.off {
+	if d.poweredOff {
 		return ErrIO
 	}
 	if d.full {
@@ -221,16 +221,16 @@ func (d *Disk) Create(path string, size int64) error {
 func (d *Disk) Remove(path string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.off {
+	if d.poweredOff {
 		return ErrIO
 	}
-	delete(d.pending, path)
+	delete(d.unsynced, path)
 	return d.real.Remove(path)
 }
 
 // Open implements wal.Files.
 func (d *Disk) Open(path string) (wal.File, error) {
-	if d.without() {
+	if d.isPoweredOff() {
 		return nil, ErrIO
 	}
 	f, err := d.real.Open(path)
@@ -253,14 +253,14 @@ func (f *file) WriteAt(b []byte, at int64) (int, error) {
 	d := f.disk
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.off {
+	if d.poweredOff {
 		return 0, ErrIO
 	}
 	room := len(b)
 	if d.full {
-		room = min(room, int(sector-at%sector))
+		room = min(room, int(sectorSize-at%sectorSize))
 	}
-	if err := f.touch(at, room); err != nil {
+	if err := f.markDirty(at, room); err != nil {
 		return 0, err
 	}
 	n, err := f.File.WriteAt(b[:room], at)
@@ -270,32 +270,32 @@ func (f *file) WriteAt(b []byte, at int64) (int, error) {
 	return n, err
 }
 
-// touch remembers what the disk has of the sectors that are about to be written.
-func (f *file) touch(at int64, length int) error {
-	p := f.disk.pending[f.path]
+// markDirty remembers what the disk has of the sectors that are about to be written.
+func (f *file) markDirty(at int64, length int) error {
+	p := f.disk.unsynced[f.path]
 	if p == nil {
-		p = &pending{}
-		f.disk.pending[f.path] = p
+		p = &unsyncedFile{}
+		f.disk.unsynced[f.path] = p
 	}
 	if p.sectors == nil {
-		p.sectors = make(map[int64]*unsynced)
+		p.sectors = make(map[int64]*unsyncedSector)
 	}
-	for s := at / sector * sector; s < at+int64(length); s += sector {
+	for s := at / sectorSize * sectorSize; s < at+int64(length); s += sectorSize {
 		if p.sectors[s] == nil {
-			content, err := f.read(s)
+			content, err := f.readSector(s)
 			if err != nil {
 				return err
 			}
-			p.sectors[s] = &unsynced{disk: content}
+			p.sectors[s] = &unsyncedSector{onDisk: content}
 		}
 		p.sectors[s].dirty = true
 	}
 	return nil
 }
 
-// read reads a sector; behind the end of the file there are zeros.
-func (f *file) read(at int64) ([]byte, error) {
-	content := make([]byte, sector)
+// readSector reads a sector; behind the end of the file there are zeros.
+func (f *file) readSector(at int64) ([]byte, error) {
+	content := make([]byte, sectorSize)
 	if _, err := f.ReadAt(content, at); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
@@ -307,7 +307,7 @@ func (f *file) read(at int64) ([]byte, error) {
 func (f *file) Sync() error {
 	d := f.disk
 	d.mu.Lock()
-	written, err := f.dirty()
+	written, err := f.dirtySectors()
 	stalled := d.stalled
 	d.mu.Unlock()
 	if err != nil {
@@ -319,25 +319,25 @@ func (f *file) Sync() error {
 	<-time.After(d.syncTime())
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.off {
+	if d.poweredOff {
 		return ErrIO
 	}
-	p := d.pending[f.path]
+	p := d.unsynced[f.path]
 	if p == nil {
 		return nil
 	}
-	if d.failing {
+	if d.failSyncs {
 		for at := range written {
 			p.sectors[at].dirty = false
 		}
 		return ErrIO
 	}
-	return f.settle(p, written)
+	return f.markSynced(p, written)
 }
 
-// dirty is what a sync that begins now writes.
-func (f *file) dirty() (map[int64][]byte, error) {
-	p := f.disk.pending[f.path]
+// dirtySectors is what a sync that begins now writes.
+func (f *file) dirtySectors() (map[int64][]byte, error) {
+	p := f.disk.unsynced[f.path]
 	if p == nil {
 		return nil, nil
 	}
@@ -346,7 +346,7 @@ func (f *file) dirty() (map[int64][]byte, error) {
 		if !s.dirty {
 			continue
 		}
-		content, err := f.read(at)
+		content, err := f.readSector(at)
 		if err != nil {
 			return nil, err
 		}
@@ -355,18 +355,18 @@ func (f *file) dirty() (map[int64][]byte, error) {
 	return written, nil
 }
 
-// settle notes what has been written. A sector that was changed meanwhile is still
+// markSynced notes what has been written. A sector that was changed meanwhile is still
 // to be written.
-func (f *file) settle(p *pending, written map[int64][]byte) error {
+func (f *file) markSynced(p *unsyncedFile, written map[int64][]byte) error {
 	for at, content := range written {
-		now, err := f.read(at)
+		now, err := f.readSector(at)
 		if err != nil {
 			return err
 		}
 		if bytes.Equal(now, content) {
 			delete(p.sectors, at)
 		} else {
-			p.sectors[at].disk = content
+			p.sectors[at].onDisk = content
 		}
 	}
 	return nil

@@ -27,7 +27,7 @@ type rig struct {
 func newRig(t *testing.T, seed uint64) *rig {
 	t.Helper()
 	r := &rig{t: t, dir: t.TempDir(), disk: New(seed, func() time.Duration { return 0 })}
-	r.must(r.disk.Create(filepath.Join(r.dir, fileName), 4*sector))
+	r.must(r.disk.Create(filepath.Join(r.dir, fileName), 4*sectorSize))
 	f, err := r.disk.Open(filepath.Join(r.dir, fileName))
 	r.must(err)
 	r.file = f
@@ -89,15 +89,15 @@ func TestTornWrite(t *testing.T) {
 	for seed := range uint64(20) {
 		r := newRig(t, seed)
 		r.must(r.file.Sync())
-		r.write('b', 0, 4*sector)
+		r.write('b', 0, 4*sectorSize)
 		got := r.crash(Sectors)
 		var made int
 		for s := range 4 {
-			part := got[s*sector : (s+1)*sector]
+			part := got[s*sectorSize : (s+1)*sectorSize]
 			switch {
-			case bytes.Equal(part, bytes.Repeat([]byte{'b'}, sector)):
+			case bytes.Equal(part, bytes.Repeat([]byte{'b'}, sectorSize)):
 				made++
-			case !bytes.Equal(part, make([]byte, sector)):
+			case !bytes.Equal(part, make([]byte, sectorSize)):
 				t.Fatalf("a sector is torn: %q", part)
 			}
 		}
@@ -115,33 +115,33 @@ func TestTornWrite(t *testing.T) {
 func TestFailedSyncForgets(t *testing.T) {
 	r := newRig(t, 1)
 	r.must(r.file.Sync())
-	r.write('a', 0, sector)
-	r.write('a', sector, sector)
+	r.write('a', 0, sectorSize)
+	r.write('a', sectorSize, sectorSize)
 	r.disk.Fail(true)
 	if err := r.file.Sync(); !errors.Is(err, syscall.EIO) {
 		t.Fatalf("sync: %v", err)
 	}
 	r.disk.Fail(false)
-	r.write('b', sector, 1)
+	r.write('b', sectorSize, 1)
 	r.must(r.file.Sync())
 	got := r.crash(Everything)
-	if got[0] != 0 || got[sector] != 'b' || got[sector+1] != 'a' {
-		t.Errorf("left: %q and %q", got[0], got[sector:sector+2])
+	if got[0] != 0 || got[sectorSize] != 'b' || got[sectorSize+1] != 'a' {
+		t.Errorf("left: %q and %q", got[0], got[sectorSize:sectorSize+2])
 	}
 }
 
 func TestFullDiskTakesPart(t *testing.T) {
 	r := newRig(t, 1)
 	r.disk.Fill(true)
-	n, err := r.file.WriteAt(make([]byte, 2*sector), 100)
-	if n != sector-100 || !errors.Is(err, syscall.ENOSPC) {
+	n, err := r.file.WriteAt(make([]byte, 2*sectorSize), 100)
+	if n != sectorSize-100 || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("%d bytes, %v", n, err)
 	}
 	if err := r.disk.Create(filepath.Join(r.dir, "other"), 10); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("create: %v", err)
 	}
 	r.disk.Fill(false)
-	r.write('a', 0, 2*sector)
+	r.write('a', 0, 2*sectorSize)
 }
 
 func TestStalledSync(t *testing.T) {

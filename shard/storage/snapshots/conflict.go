@@ -22,10 +22,10 @@ import (
 // index. That a follower needs many snapshots is no sign: it may be slow or often cut off, and would
 // need another one after each restart.
 
-// checkConflict ends the node, and the calling goroutine, if the log has another entry at the
+// exitOnLogConflict ends the node, and the calling goroutine, if the log has another entry at the
 // end of a new snapshot. The goroutine is Raft's main loop, which must not cut the log before the
 // next start has seen it.
-func (s *Store) checkConflict(last Last) {
+func (s *Store) exitOnLogConflict(last Last) {
 	var l raft.Log
 	if err := s.cfg.Log.GetLog(last.Index, &l); err != nil || l.Term == last.Term {
 		return // an error: the log has no entry there
@@ -36,9 +36,9 @@ func (s *Store) checkConflict(last Last) {
 	runtime.Goexit()
 }
 
-// fitLog drops entries that conflict with the newest snapshot or can't be continued, and refuses
+// reconcileLogWithSnapshot drops entries that conflict with the newest snapshot or can't be continued, and refuses
 // a log that begins too late.
-func (s *Store) fitLog(last Last) error {
+func (s *Store) reconcileLogWithSnapshot(last Last) error {
 	first, err := s.cfg.Log.FirstIndex()
 	if err != nil {
 		return err
@@ -70,12 +70,12 @@ func (s *Store) fitLog(last Last) error {
 
 // CheckGap refuses a replica whose log has the entries from first to end, when some are missing
 // between the newest snapshot and these.
-func CheckGap(replica string, first, end uint64, last Last) error {
+func CheckGap(replicaDir string, first, end uint64, last Last) error {
 	if end <= last.Index || first <= last.Index+1 {
 		return nil
 	}
 	return &wal.DamageError{
-		Path: replica, Offset: -1, Repair: wal.RepairReplica(replica),
+		Path: replicaDir, Offset: -1, Repair: wal.RepairReplica(replicaDir),
 		What: fmt.Sprintf("the log starts at entry %d, but the latest snapshot ends at entry %d", first, last.Index),
 	}
 }

@@ -57,7 +57,7 @@ func TestLogIsMadeToFit(t *testing.T) {
 
 // Hazard: a follower that has another entry at the end of a snapshot that it is sent keeps it,
 // and refuses whatever follows (hashicorp/raft issue 697). If this fails, the library has learned
-// to cut its log, and checkConflict may go.
+// to cut its log, and exitOnLogConflict may go.
 func TestRaftKeepsAnotherHistory(t *testing.T) {
 	for name, conflict := range map[string]bool{"another entry": true, "no entry": false} {
 		t.Run(name, func(t *testing.T) {

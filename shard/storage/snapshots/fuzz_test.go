@@ -25,8 +25,8 @@ func FuzzSnapshotFiles(f *testing.F) {
 	const state = "state"
 	dir := f.TempDir()
 	name := write(f, open(f, dir), Last{17, 2})
-	written := filepath.Join(dir, directory, name)
-	meta, sum := readFile(f, filepath.Join(written, metaFile)), readFile(f, filepath.Join(written, metaSumFile))
+	written := filepath.Join(dir, snapshotsDir, name)
+	meta, sum := readFile(f, filepath.Join(written, metaFile)), readFile(f, filepath.Join(written, metaChecksumFile))
 	replaced := func(old, with string) []byte { return bytes.Replace(meta, []byte(old), []byte(with), 1) }
 	f.Add(name, meta, sum, false)
 	f.Add(name, meta, []byte{}, false)
@@ -38,17 +38,17 @@ func FuzzSnapshotFiles(f *testing.F) {
 	f.Add("2-17-1.tmp", []byte("{"), []byte{}, false)
 	f.Fuzz(func(t *testing.T, name string, meta, sum []byte, reseal bool) {
 		dir := t.TempDir()
-		snapshot := filepath.Join(dir, directory, name)
+		snapshot := filepath.Join(dir, snapshotsDir, name)
 		if name != filepath.Base(name) || os.MkdirAll(snapshot, 0o700) != nil {
 			return // no name of a directory
 		}
 		if reseal {
-			sum = metaSum(meta)
+			sum = metaChecksum(meta)
 		}
 		check(t, os.WriteFile(filepath.Join(snapshot, metaFile), meta, atomicfile.FileMode))
 		check(t, os.WriteFile(filepath.Join(snapshot, "state.bin"), []byte(state), atomicfile.FileMode))
 		if len(sum) > 0 {
-			check(t, os.WriteFile(filepath.Join(snapshot, metaSumFile), sum, atomicfile.FileMode))
+			check(t, os.WriteFile(filepath.Join(snapshot, metaChecksumFile), sum, atomicfile.FileMode))
 		}
 		var s *Store
 		var err error

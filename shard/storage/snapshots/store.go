@@ -26,13 +26,13 @@ import (
 )
 
 const (
-	// retain keeps the snapshot before the newest for repairs by hand.
-	retain = 2
+	// retainedSnapshots keeps the snapshot before the newest for repairs by hand.
+	retainedSnapshots = 2
 
 	// These names are Raft's.
-	directory  = "snapshots"
-	metaFile   = "meta.json"
-	unfinished = ".tmp"
+	snapshotsDir = "snapshots"
+	metaFile     = "meta.json"
+	tmpSuffix    = ".tmp"
 )
 
 // StateFile is the file of a snapshot that has the state; this name is Raft's too.
@@ -52,9 +52,9 @@ type Config struct {
 // Store is a raft.SnapshotStore. Its own methods may be called from any goroutine.
 type Store struct {
 	*raft.FileSnapshotStore
-	cfg    Config
-	newest atomic.Pointer[Last]
-	named  chan time.Time // when the last snapshot got its name; empty while one gets it
+	cfg         Config
+	newest      atomic.Pointer[Last]
+	lastCreated chan time.Time // when the last snapshot got its name; empty while one gets it
 }
 
 // Last is the last log entry in a snapshot. The zero value: there is no snapshot.
@@ -63,17 +63,17 @@ type Last struct{ Index, Term uint64 }
 // Open opens the snapshots of a replica, and drops what its log has beside them. An error says
 // what is damaged; then nothing was changed.
 func Open(cfg Config) (*Store, error) {
-	s := &Store{cfg: cfg, named: make(chan time.Time, 1)}
-	s.named <- time.Time{}
+	s := &Store{cfg: cfg, lastCreated: make(chan time.Time, 1)}
+	s.lastCreated <- time.Time{}
 	if err := atomicfile.MakeDir(s.path()); err != nil {
 		return nil, fmt.Errorf("create replica directory: %w", err)
 	}
 	var err error
 	// What it logs, it returns as well.
-	if s.FileSnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(cfg.Dir, retain, hclog.NewNullLogger()); err != nil {
+	if s.FileSnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(cfg.Dir, retainedSnapshots, hclog.NewNullLogger()); err != nil {
 		return nil, fmt.Errorf("open snapshots: %w", err)
 	}
-	last, left, err := s.verify()
+	last, leftovers, err := s.verify()
 	if err != nil {
 		return nil, err
 	}
@@ -82,10 +82,10 @@ func Open(cfg Config) (*Store, error) {
 	if err := platform.SyncDir(s.path()); err != nil {
 		return nil, fmt.Errorf("fsync snapshot directory in %s: %w", cfg.Dir, err)
 	}
-	if err := s.fitLog(last); err != nil {
+	if err := s.reconcileLogWithSnapshot(last); err != nil {
 		return nil, err
 	}
-	for _, path := range left {
+	for _, path := range leftovers {
 		if err := os.RemoveAll(path); err != nil {
 			return nil, fmt.Errorf("remove incomplete snapshot: %w", err)
 		}
@@ -95,36 +95,36 @@ func Open(cfg Config) (*Store, error) {
 
 // path is the directory of all snapshots, or of the one with a name.
 func (s *Store) path(snapshot ...string) string {
-	return filepath.Join(append([]string{s.cfg.Dir, directory}, snapshot...)...)
+	return filepath.Join(append([]string{s.cfg.Dir, snapshotsDir}, snapshot...)...)
 }
 
 // Last is the last entry in the newest snapshot.
 func (s *Store) Last() Last { return *s.newest.Load() }
 
 // Damaged is the error for snapshots that can't be used.
-func (s *Store) Damaged(err error) error { return s.damaged(s.path(), err) }
+func (s *Store) Damaged(err error) error { return s.damageErrorAt(s.path(), err) }
 
-func (s *Store) damaged(path string, err error) error { return Damage(s.cfg.Dir, path, err) }
+func (s *Store) damageErrorAt(path string, err error) error { return Damage(s.cfg.Dir, path, err) }
 
 // Damage is the error for a snapshot of a replica, or one of its files, that can't be read.
-func Damage(replica, path string, err error) error {
+func Damage(replicaDir, path string, err error) error {
 	if wal.Unread(err) {
 		return err
 	}
-	return &wal.DamageError{Path: path, Offset: -1, What: "cannot read the snapshot: " + err.Error(), Repair: wal.RepairReplica(replica)}
+	return &wal.DamageError{Path: path, Offset: -1, What: "cannot read the snapshot: " + err.Error(), Repair: wal.RepairReplica(replicaDir)}
 }
 
 // Create implements raft.SnapshotStore.
 func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	// Raft tells snapshots of the same entry apart by the millisecond in their names.
-	time.Sleep(time.Until((<-s.named).Add(time.Millisecond)))
+	time.Sleep(time.Until((<-s.lastCreated).Add(time.Millisecond)))
 	k, err := s.FileSnapshotStore.Create(version, index, term, c, cIndex, t)
-	s.named <- time.Now()
+	s.lastCreated <- time.Now()
 	if err != nil {
 		return nil, s.fail(err)
 	}
 	// Raft syncs the files, but not their names in the new directory.
-	if err := platform.SyncDir(s.path(k.ID() + unfinished)); err != nil {
+	if err := platform.SyncDir(s.path(k.ID() + tmpSuffix)); err != nil {
 		return nil, s.fail(errors.Join(err, k.Cancel()))
 	}
 	return &sink{SnapshotSink: k, store: s, last: Last{index, term}}, nil
@@ -137,15 +137,15 @@ func (s *Store) fail(err error) error {
 	return err
 }
 
-// written notes a durable snapshot. One that the leader sent may be older than one that was
+// recordWritten notes a durable snapshot. One that the leader sent may be older than one that was
 // written here meanwhile.
-func (s *Store) written(last Last, size int64) {
+func (s *Store) recordWritten(last Last, size int64) {
 	for old := s.newest.Load(); last.Index > old.Index && !s.newest.CompareAndSwap(old, &last); {
 		old = s.newest.Load()
 	}
 	s.cfg.Logger.Debug("snapshot written", "index", last.Index, "term", last.Term, "bytes", size)
 	s.cfg.Written(size)
-	s.checkConflict(last)
+	s.exitOnLogConflict(last)
 }
 
 // sink is a snapshot that is being written.
@@ -170,11 +170,11 @@ func (k *sink) Write(b []byte) (int, error) {
 func (k *sink) Close() error {
 	err := k.SnapshotSink.Close()
 	if err == nil {
-		err = writeMetaSum(k.store.path(k.ID()))
+		err = writeMetaChecksum(k.store.path(k.ID()))
 	}
 	if err != nil {
 		return k.store.fail(err)
 	}
-	k.store.written(k.last, k.size)
+	k.store.recordWritten(k.last, k.size)
 	return nil
 }

@@ -111,7 +111,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 			for _, last := range []Last{{3, 1}, {5, 1}} {
 				write(t, s, last)
 			}
-			newest := filepath.Join(dir, directory, write(t, s, Last{9, 2}))
+			newest := filepath.Join(dir, snapshotsDir, write(t, s, Last{9, 2}))
 			damage(t, newest)
 			_, err := Open(config(dir))
 			var found *wal.DamageError
@@ -126,7 +126,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 // it is damaged. Without a checksum they are believed.
 func TestMetadataAreSealed(t *testing.T) {
 	dir := t.TempDir()
-	snapshot := filepath.Join(dir, directory, write(t, open(t, dir), Last{9, 2}))
+	snapshot := filepath.Join(dir, snapshotsDir, write(t, open(t, dir), Last{9, 2}))
 	path := filepath.Join(snapshot, metaFile)
 	whole := readFile(t, path)
 	for at := range whole {
@@ -138,7 +138,7 @@ func TestMetadataAreSealed(t *testing.T) {
 		}
 	}
 	check(t, os.WriteFile(path, whole, atomicfile.FileMode))
-	check(t, os.Remove(filepath.Join(snapshot, metaSumFile)))
+	check(t, os.Remove(filepath.Join(snapshot, metaChecksumFile)))
 	open(t, dir)
 }
 
@@ -150,12 +150,12 @@ func TestLeftOversAreRemoved(t *testing.T) {
 	write(t, s, Last{12, 2})
 	// The last two were being removed; one has the same last entry as a newer one, which the leader sent again.
 	for _, name := range []string{"9-999-999.tmp", "1-1-1", "2-9-1"} {
-		left := filepath.Join(dir, directory, name)
+		left := filepath.Join(dir, snapshotsDir, name)
 		check(t, os.MkdirAll(left, 0o700))
 		check(t, os.WriteFile(filepath.Join(left, "state.bin"), []byte("some"), atomicfile.FileMode))
 	}
 	open(t, dir)
-	if all, err := os.ReadDir(filepath.Join(dir, directory)); err != nil || len(all) != 2 {
+	if all, err := os.ReadDir(filepath.Join(dir, snapshotsDir)); err != nil || len(all) != 2 {
 		t.Errorf("left are %v (%v)", all, err)
 	}
 }

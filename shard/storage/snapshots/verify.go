@@ -20,7 +20,7 @@ import (
 
 // verify examines what is on disk: the metadata of all snapshots and the whole of the newest,
 // whose last entry it gives. left are the paths of what crashes left of others.
-func (s *Store) verify() (last Last, left []string, err error) {
+func (s *Store) verify() (last Last, leftovers []string, err error) {
 	entries, err := os.ReadDir(s.path())
 	if err != nil {
 		return last, nil, fmt.Errorf("read snapshots: %w", err)
@@ -33,33 +33,33 @@ func (s *Store) verify() (last Last, left []string, err error) {
 		snapshot := s.path(e.Name())
 		switch {
 		case !e.IsDir():
-		case strings.HasSuffix(e.Name(), unfinished), wasRemoved(snapshot, all):
-			left = append(left, snapshot)
+		case strings.HasSuffix(e.Name(), tmpSuffix), isPartlyRemoved(snapshot, all):
+			leftovers = append(leftovers, snapshot)
 		default:
 			if err := checkMeta(snapshot); err != nil {
-				return last, nil, s.damaged(filepath.Join(snapshot, metaFile), err)
+				return last, nil, s.damageErrorAt(filepath.Join(snapshot, metaFile), err)
 			}
 		}
 	}
 	if len(all) == 0 {
-		return last, left, nil
+		return last, leftovers, nil
 	}
 	meta, content, err := s.Open(all[0].ID) // compares the checksum
 	if err != nil {
-		return last, nil, s.damaged(s.path(all[0].ID), err)
+		return last, nil, s.damageErrorAt(s.path(all[0].ID), err)
 	}
-	return Last{meta.Index, meta.Term}, left, content.Close()
+	return Last{meta.Index, meta.Term}, leftovers, content.Close()
 }
 
-// wasRemoved reports whether a crash interrupted the removal of a snapshot: its
+// isPartlyRemoved reports whether a crash interrupted the removal of a snapshot: its
 // metadata are gone, and there are enough newer ones. They are compared as Raft does it, because several can have
 // the same last entry: a leader may have to send one again.
-func wasRemoved(snapshot string, all []*raft.SnapshotMeta) bool {
-	if _, err := os.Stat(filepath.Join(snapshot, metaFile)); !errors.Is(err, fs.ErrNotExist) || len(all) < retain {
+func isPartlyRemoved(snapshot string, all []*raft.SnapshotMeta) bool {
+	if _, err := os.Stat(filepath.Join(snapshot, metaFile)); !errors.Is(err, fs.ErrNotExist) || len(all) < retainedSnapshots {
 		return false
 	}
 	var last Last
-	name, kept := filepath.Base(snapshot), all[retain-1]
+	name, kept := filepath.Base(snapshot), all[retainedSnapshots-1]
 	if _, err := fmt.Sscanf(name, "%d-%d-", &last.Term, &last.Index); err != nil {
 		return false
 	}
@@ -75,14 +75,14 @@ type Found struct {
 
 // Find lists the snapshots of a replica, the newest first, without what crashes left of others.
 // It changes nothing.
-func Find(replica string) (all []Found, err error) {
-	entries, err := os.ReadDir(filepath.Join(replica, directory))
+func Find(replicaDir string) (all []Found, err error) {
+	entries, err := os.ReadDir(filepath.Join(replicaDir, snapshotsDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	for _, e := range entries {
-		f := Found{State: filepath.Join(replica, directory, e.Name(), StateFile)}
-		if _, err := fmt.Sscanf(e.Name(), "%d-%d-", &f.Term, &f.Index); err == nil && !strings.HasSuffix(e.Name(), unfinished) {
+		f := Found{State: filepath.Join(replicaDir, snapshotsDir, e.Name(), StateFile)}
+		if _, err := fmt.Sscanf(e.Name(), "%d-%d-", &f.Term, &f.Index); err == nil && !strings.HasSuffix(e.Name(), tmpSuffix) {
 			all = append(all, f)
 		}
 	}
@@ -90,31 +90,33 @@ func Find(replica string) (all []Found, err error) {
 	for i := range all {
 		snapshot := filepath.Dir(all[i].State)
 		err := checkMeta(snapshot)
-		if errors.Is(err, fs.ErrNotExist) && i >= retain {
+		if errors.Is(err, fs.ErrNotExist) && i >= retainedSnapshots {
 			return all[:i], nil // its removal was interrupted
 		}
 		if err != nil {
-			all[i].Err = Damage(replica, filepath.Join(snapshot, metaFile), err)
+			all[i].Err = Damage(replicaDir, filepath.Join(snapshot, metaFile), err)
 		}
 	}
 	return all, err
 }
 
-// metaSumFile has the checksum of a snapshot's metadata, in hexadecimal digits. Raft writes
+// metaChecksumFile has the checksum of a snapshot's metadata, in hexadecimal digits. Raft writes
 // none, and the metadata say who votes: a replica that is wrong about that may count a
 // majority that is none.
-const metaSumFile = "meta.crc32c"
+const metaChecksumFile = "meta.crc32c"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func metaSum(meta []byte) []byte { return fmt.Appendf(nil, "%08x\n", crc32.Checksum(meta, castagnoli)) }
+func metaChecksum(meta []byte) []byte {
+	return fmt.Appendf(nil, "%08x\n", crc32.Checksum(meta, castagnoli))
+}
 
-func writeMetaSum(snapshot string) error {
+func writeMetaChecksum(snapshot string) error {
 	meta, err := atomicfile.ReadFile(filepath.Join(snapshot, metaFile))
 	if err != nil {
 		return err
 	}
-	return atomicfile.WriteFile(filepath.Join(snapshot, metaSumFile), metaSum(meta))
+	return atomicfile.WriteFile(filepath.Join(snapshot, metaChecksumFile), metaChecksum(meta))
 }
 
 // checkMeta returns an error if a snapshot's metadata are damaged. The checksum may be missing: earlier
@@ -124,12 +126,12 @@ func checkMeta(snapshot string) error {
 	if err != nil {
 		return err
 	}
-	sum, err := atomicfile.ReadFile(filepath.Join(snapshot, metaSumFile))
+	sum, err := atomicfile.ReadFile(filepath.Join(snapshot, metaChecksumFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return err
-	case !bytes.Equal(sum, metaSum(data)):
+	case !bytes.Equal(sum, metaChecksum(data)):
 		return errors.New("metadata checksum mismatch")
 	}
 	var meta raft.SnapshotMeta

@@ -60,7 +60,7 @@ func TestEveryDamageIsFound(t *testing.T) {
 			t.Fatal(err)
 		default:
 			for shard, want := range logs {
-				got := read(t, j.Log(shard))
+				got := readEntry(t, j.Log(shard))
 				lost := len(want.terms) - len(got.terms)
 				if got.first != want.first || lost < 0 || lost > 1 || !slices.Equal(got.terms, want.terms[:len(got.terms)]) {
 					t.Fatalf("bit at %d of %s: shard %d has %v of %v", at, path, shard, got, want)

@@ -10,22 +10,22 @@ import (
 )
 
 const (
-	frameHeader = 16
-	frameAlign  = 8
+	frameHeaderLen = 16
+	frameAlign     = 8
 
-	// maxFrame bounds a frame: everything that 16 replicas can append at once is far below it.
-	maxFrame = 1 << 30
+	// maxFrameLen bounds a frame: everything that 16 replicas can append at once is far below it.
+	maxFrameLen = 1 << 30
 
 	recordEntry    = 1
 	recordBounds   = 2
 	recordSegments = 3
 
-	// entryHeader is the fixed part of an entry record after entryPrefix; see the package comment.
-	entryHeader  = 25
-	entryPrefix  = 3 // kind and shard
-	boundsLen    = 19
-	checksumLen  = 4
-	segmentEntry = 20
+	// entryHeaderLen is the fixed part of an entry record after entryPrefixLen; see the package comment.
+	entryHeaderLen  = 25
+	entryPrefixLen  = 3 // kind and shard
+	boundsLen       = 19
+	checksumLen     = 4
+	segmentRangeLen = 20
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -40,20 +40,20 @@ func (b bounds) len() uint64 {
 	return b.last - b.first + 1
 }
 
-func (b bounds) has(index uint64) bool { return b.first <= index && index <= b.last && index > 0 }
+func (b bounds) contains(index uint64) bool { return b.first <= index && index <= b.last && index > 0 }
 
-// span is a segment in the list of live segments. end is 0 for the newest.
-type span struct {
+// segmentRange is a segment in the list of live segments. end is 0 for the newest.
+type segmentRange struct {
 	file       uint32
 	begin, end uint64
 }
 
 // newFrame returns a buffer with room for a frame's header.
-func newFrame(b []byte) []byte { return append(b[:0], make([]byte, frameHeader)...) }
+func newFrame(b []byte) []byte { return append(b[:0], make([]byte, frameHeaderLen)...) }
 
 // sealFrame pads a frame and fills in its header.
 func sealFrame(b []byte, id []byte, position uint64) []byte {
-	length := len(b) - frameHeader
+	length := len(b) - frameHeaderLen
 	for len(b)%frameAlign != 0 {
 		b = append(b, 0)
 	}
@@ -67,14 +67,14 @@ func frameChecksum(id, frame []byte) uint32 {
 	return crc32.Update(crc32.Checksum(id, castagnoli), castagnoli, frame[checksumLen:])
 }
 
-// openFrame returns the frame at the start of b; ok is false if there is none.
-func openFrame(b, id []byte) (frame []byte, position uint64, ok bool) {
-	if len(b) < frameHeader {
+// decodeFrame returns the frame at the start of b; ok is false if there is none.
+func decodeFrame(b, id []byte) (frame []byte, position uint64, ok bool) {
+	if len(b) < frameHeaderLen {
 		return nil, 0, false
 	}
 	length := int64(binary.LittleEndian.Uint32(b[4:]))
-	size := (frameHeader + length + frameAlign - 1) / frameAlign * frameAlign
-	if length > maxFrame || size > int64(len(b)) {
+	size := (frameHeaderLen + length + frameAlign - 1) / frameAlign * frameAlign
+	if length > maxFrameLen || size > int64(len(b)) {
 		return nil, 0, false
 	}
 	frame = b[:size]
@@ -84,8 +84,8 @@ func openFrame(b, id []byte) (frame []byte, position uint64, ok bool) {
 	return frame, binary.LittleEndian.Uint64(frame[8:]), true
 }
 
-func records(frame []byte) []byte {
-	return frame[frameHeader : frameHeader+binary.LittleEndian.Uint32(frame[4:])]
+func frameRecords(frame []byte) []byte {
+	return frame[frameHeaderLen : frameHeaderLen+binary.LittleEndian.Uint32(frame[4:])]
 }
 
 // appendEntry appends an entry. Its checksum is in its Extensions.
@@ -100,17 +100,17 @@ func appendEntry(b []byte, shard uint16, l *raft.Log) []byte {
 	return append(b, l.Data...)
 }
 
-// openEntry decodes and verifies an entry without its kind and shard. The entry points into b.
-func openEntry(b []byte, l *raft.Log) error {
-	if len(b) < entryHeader || int(binary.LittleEndian.Uint32(b)) != len(b)-entryHeader {
+// decodeEntry decodes and verifies an entry without its kind and shard. The entry points into b.
+func decodeEntry(b []byte, l *raft.Log) error {
+	if len(b) < entryHeaderLen || int(binary.LittleEndian.Uint32(b)) != len(b)-entryHeaderLen {
 		return errors.New("invalid entry length")
 	}
 	*l = raft.Log{
 		Extensions: b[4:8:8], Index: binary.LittleEndian.Uint64(b[8:]), Term: binary.LittleEndian.Uint64(b[16:]),
 		Type: raft.LogType(b[24]),
 	}
-	if len(b) > entryHeader {
-		l.Data = b[entryHeader:]
+	if len(b) > entryHeaderLen {
+		l.Data = b[entryHeaderLen:]
 	}
 	return verifyEntry(l)
 }
@@ -143,7 +143,7 @@ func appendBounds(b []byte, shard uint16, x bounds) []byte {
 	return binary.LittleEndian.AppendUint64(b, x.last)
 }
 
-func appendSegments(b []byte, all []span) []byte {
+func appendSegments(b []byte, all []segmentRange) []byte {
 	b = append(b, recordSegments)
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(all)))
 	for _, s := range all {
@@ -154,35 +154,35 @@ func appendSegments(b []byte, all []span) []byte {
 	return b
 }
 
-// reader receives the records of a frame.
-type reader interface {
+// recordVisitor receives the records of a frame.
+type recordVisitor interface {
 	entry(shard uint16, index uint64, offset, size uint32) // offset: in the records, after the shard
 	bounds(shard uint16, b bounds)
-	segments(all []span)
+	segments(all []segmentRange)
 }
 
-var errRecord = errors.New("malformed record")
+var errMalformedRecord = errors.New("malformed record")
 
 // readRecords decodes the records of a frame whose checksum is valid, so an invalid record was
 // written that way.
-func readRecords(b []byte, to reader) error {
+func readRecords(b []byte, visitor recordVisitor) error {
 	for at := 0; at < len(b); {
 		rest := b[at:]
 		size := recordLen(rest)
 		if size == 0 || size > len(rest) {
-			return errRecord
+			return errMalformedRecord
 		}
 		switch rest[0] {
 		case recordEntry:
-			to.entry(binary.LittleEndian.Uint16(rest[1:]), binary.LittleEndian.Uint64(rest[entryPrefix+8:]), uint32(at+entryPrefix), uint32(size-entryPrefix))
+			visitor.entry(binary.LittleEndian.Uint16(rest[1:]), binary.LittleEndian.Uint64(rest[entryPrefixLen+8:]), uint32(at+entryPrefixLen), uint32(size-entryPrefixLen))
 		case recordBounds:
 			x := bounds{binary.LittleEndian.Uint64(rest[3:]), binary.LittleEndian.Uint64(rest[11:])}
 			if x.first > x.last || x.first == 0 && x.last > 0 {
-				return errRecord
+				return errMalformedRecord
 			}
-			to.bounds(binary.LittleEndian.Uint16(rest[1:]), x)
+			visitor.bounds(binary.LittleEndian.Uint16(rest[1:]), x)
 		case recordSegments:
-			to.segments(readSegments(rest[3:size]))
+			visitor.segments(readSegments(rest[3:size]))
 		}
 		at += size
 	}
@@ -192,20 +192,20 @@ func readRecords(b []byte, to reader) error {
 // recordLen is the length of the record at the start of b; 0 if it is invalid.
 func recordLen(b []byte) int {
 	switch {
-	case b[0] == recordEntry && len(b) >= entryPrefix+entryHeader:
-		return entryPrefix + entryHeader + int(binary.LittleEndian.Uint32(b[entryPrefix:]))
+	case b[0] == recordEntry && len(b) >= entryPrefixLen+entryHeaderLen:
+		return entryPrefixLen + entryHeaderLen + int(binary.LittleEndian.Uint32(b[entryPrefixLen:]))
 	case b[0] == recordBounds:
 		return boundsLen
 	case b[0] == recordSegments && len(b) >= 3:
-		return 3 + segmentEntry*int(binary.LittleEndian.Uint16(b[1:]))
+		return 3 + segmentRangeLen*int(binary.LittleEndian.Uint16(b[1:]))
 	}
 	return 0
 }
 
-func readSegments(b []byte) []span {
-	all := make([]span, 0, len(b)/segmentEntry)
-	for ; len(b) >= segmentEntry; b = b[segmentEntry:] {
-		all = append(all, span{binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint64(b[4:]), binary.LittleEndian.Uint64(b[12:])})
+func readSegments(b []byte) []segmentRange {
+	all := make([]segmentRange, 0, len(b)/segmentRangeLen)
+	for ; len(b) >= segmentRangeLen; b = b[segmentRangeLen:] {
+		all = append(all, segmentRange{binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint64(b[4:]), binary.LittleEndian.Uint64(b[12:])})
 	}
 	return all
 }

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// neverAgain is the advice after a failed write.
-const neverAgain = "The node is exiting because a failed write cannot be retried safely. Check the disk and its free space, then restart the node"
+// failedWriteAdvice is the advice after a failed write.
+const failedWriteAdvice = "The node is exiting because a failed write cannot be retried safely. Check the disk and its free space, then restart the node"
 
 // DamageError means that data on the disk was changed. The node must not continue, because
 // acknowledged entries may be lost.
@@ -44,13 +44,13 @@ func Unread(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.EROFS)
 }
 
-// onlyHere is what must hold before anything is moved away.
-const onlyHere = "check the disk, and run stockade health against another node to confirm that the cluster is healthy without this node. Only if it is, "
+// repairPrecondition is what must hold before anything is moved away.
+const repairPrecondition = "check the disk, and run stockade health against another node to confirm that the cluster is healthy without this node. Only if it is, "
 
-// damage returns an error about a file of the journal.
-func (j *Journal) damage(path string, offset int64, format string, args ...any) error {
+// damageError returns an error about a file of the journal.
+func (j *Journal) damageError(path string, offset int64, format string, args ...any) error {
 	return &DamageError{Path: path, Offset: offset, What: fmt.Sprintf(format, args...), Repair: fmt.Sprintf(
-		"To repair the node, "+onlyHere+"move the directory %s away and restart the node. "+
+		"To repair the node, "+repairPrecondition+"move the directory %s away and restart the node. "+
 			"All of its replicas are then rebuilt from the other nodes. Keep the moved directory until the rebuild is complete", j.cfg.Dir)}
 }
 
@@ -62,8 +62,8 @@ const (
 	// when it resumes; this counts as one step only.
 	deadlineSteps = 20
 
-	// slow is how long a write may take before it is reported.
-	slow = time.Second
+	// slowWriteThreshold is how long a write may take before it is reported.
+	slowWriteThreshold = time.Second
 )
 
 // health ends the node after the first write that fails or takes too long.
@@ -73,21 +73,21 @@ type health struct {
 	err    error
 	failed chan struct{} // closed once err is set
 
-	writing, voting underWay
+	frameWrite, voteWrite writeTimer
 }
 
-// underWay is the time when the current write began, nil if there is none.
-type underWay struct{ began atomic.Pointer[time.Time] }
+// writeTimer is the time when the current write began, nil if there is none.
+type writeTimer struct{ began atomic.Pointer[time.Time] }
 
-// begin records the start of a write. The function that it returns records the end.
-func (h *health) begin(w *underWay) (end func()) {
+// beginWrite records the start of a write. The function that it returns records the end.
+func (h *health) beginWrite(w *writeTimer) (end func()) {
 	now := time.Now()
 	w.began.Store(&now)
 	return func() { w.began.Store(nil) }
 }
 
-// watch ends the node if a write takes longer than the deadline.
-func (h *health) watch(deadline time.Duration, over <-chan struct{}) {
+// watchWrites ends the node if a write takes longer than the deadline.
+func (h *health) watchWrites(deadline time.Duration, closed <-chan struct{}) {
 	step := time.NewTicker(deadline / deadlineSteps)
 	defer step.Stop()
 	var seen [2]*time.Time
@@ -97,15 +97,15 @@ func (h *health) watch(deadline time.Duration, over <-chan struct{}) {
 		case <-step.C:
 		case <-h.failed:
 			return
-		case <-over:
+		case <-closed:
 			return
 		}
-		for i, w := range []*underWay{&h.writing, &h.voting} {
-			now := w.began.Load()
-			if now == nil || now != seen[i] {
-				seen[i], steps[i] = now, 0
+		for i, w := range []*writeTimer{&h.frameWrite, &h.voteWrite} {
+			began := w.began.Load()
+			if began == nil || began != seen[i] {
+				seen[i], steps[i] = began, 0
 			} else if steps[i]++; steps[i] >= deadlineSteps-1 {
-				h.fail(fmt.Errorf("cannot write to %s: %w for %v. %s", h.cfg.Dir, ErrHung, deadline, neverAgain))
+				h.fail(fmt.Errorf("cannot write to %s: %w for %v. %s", h.cfg.Dir, ErrHung, deadline, failedWriteAdvice))
 				return
 			}
 		}
@@ -133,8 +133,8 @@ func (h *health) Failure() error {
 
 // Slow returns an error if a write has taken a second or more so far, else nil.
 func (h *health) Slow() error {
-	for _, w := range []*underWay{&h.writing, &h.voting} {
-		if began := w.began.Load(); began != nil && time.Since(*began) >= slow {
+	for _, w := range []*writeTimer{&h.frameWrite, &h.voteWrite} {
+		if began := w.began.Load(); began != nil && time.Since(*began) >= slowWriteThreshold {
 			return fmt.Errorf("%w for %v: a write to %s is still pending; check the disk", ErrHung, time.Since(*began).Round(10*time.Millisecond), h.cfg.Dir)
 		}
 	}

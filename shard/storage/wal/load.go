@@ -8,40 +8,40 @@ import (
 
 // load reads the votes and all segments that count, and gives the last frame. It changes nothing.
 func (w *writer) load() (last []byte, err error) {
-	j := w.journal
+	j := w.wal
 	if err := j.loadVotes(); err != nil {
 		return nil, err
 	}
 	if err := w.findSegments(); err != nil {
 		return nil, err
 	}
-	l := loader{writer: w, entries: make([]map[uint64]place, len(j.logs))}
+	l := loader{writer: w, entries: make([]map[uint64]diskExtent, len(j.logs))}
 	for i := range l.entries {
-		l.entries[i] = make(map[uint64]place)
+		l.entries[i] = make(map[uint64]diskExtent)
 	}
-	for _, s := range append(slices.Clone(w.sealed), w.newest) {
-		if err := l.load(s); err != nil {
+	for _, s := range append(slices.Clone(w.sealed), w.active) {
+		if err := l.loadSegment(s); err != nil {
 			return nil, err
 		}
 	}
-	if err := w.checkLater(); err != nil {
+	if err := w.checkNoFramesAfterEnd(); err != nil {
 		return nil, err
 	}
-	return l.last, l.finish()
+	return l.lastFrame, l.buildLogs()
 }
 
 // findSegments opens all segments and finds the live ones: they are listed in the first frame with
 // the highest position.
 func (w *writer) findSegments() error {
-	j := w.journal
+	j := w.wal
 	names, err := j.cfg.Files.List(j.cfg.Dir)
 	if err != nil {
 		return err
 	}
 	j.segments = make(map[uint32]*segment)
-	var named []span
+	var liveSegments []segmentRange
 	for _, name := range names {
-		file, ok := segmentFile(name)
+		file, ok := parseSegmentName(name)
 		if !ok {
 			continue
 		}
@@ -50,68 +50,68 @@ func (w *writer) findSegments() error {
 			return err
 		}
 		j.segments[file], w.lastFile = s, max(w.lastFile, file)
-		all, begin, err := w.firstFrameOf(s)
+		all, begin, err := w.readSegmentList(s)
 		if err != nil {
 			return err
 		}
-		if all != nil && (w.newest == nil || begin > w.newest.begin) {
-			s.begin, w.newest, named = begin, s, all
+		if all != nil && (w.active == nil || begin > w.active.begin) {
+			s.begin, w.active, liveSegments = begin, s, all
 		}
 	}
-	if w.newest == nil {
-		return j.damage(j.cfg.Dir, -1, "no readable segment found")
+	if w.active == nil {
+		return j.damageError(j.cfg.Dir, -1, "no readable segment found")
 	}
-	for _, n := range named[:len(named)-1] {
+	for _, n := range liveSegments[:len(liveSegments)-1] {
 		s := j.segments[n.file]
 		if s == nil {
-			return j.damage(segmentPath(j.cfg.Dir, n.file), -1, "the segment is missing")
+			return j.damageError(segmentPath(j.cfg.Dir, n.file), -1, "the segment is missing")
 		}
-		s.span = n
+		s.segmentRange = n
 		w.sealed = append(w.sealed, s)
 	}
 	for _, file := range slices.Sorted(maps.Keys(j.segments)) {
-		if s := j.segments[file]; s != w.newest && !slices.Contains(w.sealed, s) {
+		if s := j.segments[file]; s != w.active && !slices.Contains(w.sealed, s) {
 			w.spare = append(w.spare, s)
 		}
 	}
 	return nil
 }
 
-// firstFrameOf returns the segments listed in a segment's first frame; nil if that is not valid.
-func (w *writer) firstFrameOf(s *segment) (named []span, begin uint64, err error) {
-	j := w.journal
+// readSegmentList returns the segments listed in a segment's first frame; nil if that is not valid.
+func (w *writer) readSegmentList(s *segment) (liveSegments []segmentRange, begin uint64, err error) {
+	j := w.wal
 	size, err := s.Size()
 	if err != nil {
 		return nil, 0, err
 	}
-	head := make([]byte, min(size, frameHeader))
+	head := make([]byte, min(size, frameHeaderLen))
 	if _, err := s.ReadAt(head, 0); err != nil {
 		return nil, 0, err
 	}
-	if len(head) < frameHeader {
+	if len(head) < frameHeaderLen {
 		return nil, 0, nil
 	}
-	frame := make([]byte, min(size, frameHeader+frameAlign+int64(binary.LittleEndian.Uint32(head[4:]))))
+	frame := make([]byte, min(size, frameHeaderLen+frameAlign+int64(binary.LittleEndian.Uint32(head[4:]))))
 	if _, err := s.ReadAt(frame, 0); err != nil {
 		return nil, 0, err
 	}
-	frame, begin, ok := openFrame(frame, j.votes.id)
+	frame, begin, ok := decodeFrame(frame, j.votes.walID)
 	if !ok {
 		return nil, 0, nil
 	}
-	var first firstRecord
-	_ = readRecords(records(frame), &first) // load reports invalid records
-	return first.named, begin, nil
+	var first segmentListVisitor
+	_ = readRecords(frameRecords(frame), &first) // load reports invalid records
+	return first.liveSegments, begin, nil
 }
 
-// firstRecord reads the list of segments in a frame.
-type firstRecord struct{ named []span }
+// segmentListVisitor reads the list of segments in a frame.
+type segmentListVisitor struct{ liveSegments []segmentRange }
 
-func (*firstRecord) entry(uint16, uint64, uint32, uint32) {}
-func (*firstRecord) bounds(uint16, bounds)                {}
-func (r *firstRecord) segments(all []span)                { r.named = all }
+func (*segmentListVisitor) entry(uint16, uint64, uint32, uint32) {}
+func (*segmentListVisitor) bounds(uint16, bounds)                {}
+func (r *segmentListVisitor) segments(all []segmentRange)        { r.liveSegments = all }
 
-func (s *segment) content() ([]byte, error) {
+func (s *segment) readAll() ([]byte, error) {
 	size, err := s.Size()
 	if err != nil {
 		return nil, err
@@ -123,121 +123,121 @@ func (s *segment) content() ([]byte, error) {
 
 // loader reads frames in order. For each index the last entry counts.
 type loader struct {
-	writer  *writer
-	entries []map[uint64]place
-	last    []byte // the last frame
+	writer    *writer
+	entries   []map[uint64]diskExtent
+	lastFrame []byte // the last frame
 
 	// The current frame:
-	segment *segment
-	records uint32 // start of the records in the segment
-	wrong   bool   // it names a shard that does not exist
+	segment       *segment
+	recordsOffset uint32 // start of the records in the segment
+	unknownShard  bool   // it names a shard that does not exist
 }
 
 func (l *loader) entry(shard uint16, index uint64, offset, size uint32) {
 	if int(shard) >= len(l.entries) {
-		l.wrong = true
+		l.unknownShard = true
 		return
 	}
-	l.entries[shard][index] = place{l.segment.file, l.records + offset, size}
+	l.entries[shard][index] = diskExtent{l.segment.file, l.recordsOffset + offset, size}
 }
 
 func (l *loader) bounds(shard uint16, b bounds) {
 	if int(shard) >= len(l.entries) {
-		l.wrong = true
+		l.unknownShard = true
 		return
 	}
-	l.writer.journal.logs[shard].durable = b
+	l.writer.wal.logs[shard].durable = b
 }
 
-func (l *loader) segments([]span) {}
+func (l *loader) segments([]segmentRange) {}
 
-// load reads a segment. A sealed one must have all its frames. The newest one ends at the first
+// loadSegment reads a segment. A sealed one must have all its frames. The newest one ends at the first
 // invalid frame, if no valid one follows.
-func (l *loader) load(s *segment) error {
-	w, j := l.writer, l.writer.journal
-	content, err := s.content()
+func (l *loader) loadSegment(s *segment) error {
+	w, j := l.writer, l.writer.wal
+	content, err := s.readAll()
 	if err != nil {
 		return err
 	}
 	l.segment, w.position = s, s.begin
 	for {
-		frame, position, ok := openFrame(content[s.used:], j.votes.id)
+		frame, position, ok := decodeFrame(content[s.usedBytes:], j.votes.walID)
 		if !ok || position != w.position {
 			break
 		}
-		l.records = uint32(s.used) + frameHeader
-		if err := readRecords(records(frame), l); err != nil || l.wrong {
-			return j.damage(s.path, s.used, "a frame contains invalid records")
+		l.recordsOffset = uint32(s.usedBytes) + frameHeaderLen
+		if err := readRecords(frameRecords(frame), l); err != nil || l.unknownShard {
+			return j.damageError(s.path, s.usedBytes, "a frame contains invalid records")
 		}
-		l.last = frame
-		s.used += int64(len(frame))
+		l.lastFrame = frame
+		s.usedBytes += int64(len(frame))
 		w.position += uint64(len(frame))
 	}
-	if s != w.newest && w.position != s.end {
-		return j.damage(s.path, s.used, "a frame is unreadable")
+	if s != w.active && w.position != s.end {
+		return j.damageError(s.path, s.usedBytes, "a frame is unreadable")
 	}
 	return nil
 }
 
-// checkLater searches for valid frames behind the apparent end of the journal: then a frame before
+// checkNoFramesAfterEnd searches for valid frames behind the apparent end of the journal: then a frame before
 // them is damaged. Positions grow with offsets within a segment. If the first frame of the newest
 // segment is damaged, that segment starts at the apparent end.
-func (w *writer) checkLater() error {
-	j := w.journal
-	for _, s := range append(slices.Clone(w.spare), w.newest) {
-		content, err := s.content()
+func (w *writer) checkNoFramesAfterEnd() error {
+	j := w.wal
+	for _, s := range append(slices.Clone(w.spare), w.active) {
+		content, err := s.readAll()
 		if err != nil {
 			return err
 		}
 		begin := w.position
-		if s == w.newest {
+		if s == w.active {
 			begin = s.begin
 		}
-		if at := laterFrame(content, s.used, begin, j.votes.id); at >= 0 {
-			return j.damage(w.newest.path, w.newest.used, "an unreadable frame is followed by a valid one (%s at offset %d)", s.path, at)
+		if at := findValidFrame(content, s.usedBytes, begin, j.votes.walID); at >= 0 {
+			return j.damageError(w.active.path, w.active.usedBytes, "an unreadable frame is followed by a valid one (%s at offset %d)", s.path, at)
 		}
 	}
 	return nil
 }
 
-// laterFrame finds a frame from an offset on, in a segment that has its first one at the position
+// findValidFrame finds a frame from an offset on, in a segment that has its first one at the position
 // begin; -1: there is none.
-func laterFrame(content []byte, from int64, begin uint64, id []byte) int64 {
-	for at := from; at+frameHeader <= int64(len(content)); at += frameAlign {
+func findValidFrame(content []byte, from int64, begin uint64, id []byte) int64 {
+	for at := from; at+frameHeaderLen <= int64(len(content)); at += frameAlign {
 		if binary.LittleEndian.Uint64(content[at+8:]) != begin+uint64(at) {
 			continue
 		}
-		if _, _, ok := openFrame(content[at:], id); ok {
+		if _, _, ok := decodeFrame(content[at:], id); ok {
 			return at
 		}
 	}
 	return -1
 }
 
-// finish makes the logs from what was read.
-func (l *loader) finish() error {
-	j := l.writer.journal
+// buildLogs makes the logs from what was read.
+func (l *loader) buildLogs() error {
+	j := l.writer.wal
 	for shard, log := range j.logs {
-		log.now = log.durable
-		log.places = make([]place, log.now.len())
-		for i := range log.places {
-			index := log.now.first + uint64(i)
+		log.current = log.durable
+		log.extents = make([]diskExtent, log.current.len())
+		for i := range log.extents {
+			index := log.current.first + uint64(i)
 			at, ok := l.entries[shard][index]
 			if !ok {
-				return j.damage(j.cfg.Dir, -1, "entry %d of shard %d is missing (the log covers entries %d to %d)", index, shard, log.now.first, log.now.last)
+				return j.damageError(j.cfg.Dir, -1, "entry %d of shard %d is missing (the log covers entries %d to %d)", index, shard, log.current.first, log.current.last)
 			}
-			log.places[i] = at
-			j.segments[at.file].live += int64(at.size)
+			log.extents[i] = at
+			j.segments[at.file].liveBytes += int64(at.size)
 		}
 	}
 	return nil
 }
 
-// settleLast writes the last frame again. If the process was killed before its sync, or after a
+// rewriteLastFrame writes the last frame again. If the process was killed before its sync, or after a
 // failed one, the frame may be only in the kernel's page cache, and no later sync would write it.
-func (w *writer) settleLast(frame []byte) error {
-	if _, err := w.newest.WriteAt(frame, w.newest.used-int64(len(frame))); err != nil {
+func (w *writer) rewriteLastFrame(frame []byte) error {
+	if _, err := w.active.WriteAt(frame, w.active.usedBytes-int64(len(frame))); err != nil {
 		return err
 	}
-	return w.newest.Sync()
+	return w.active.Sync()
 }

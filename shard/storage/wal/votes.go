@@ -26,9 +26,9 @@ const (
 	// directory is locked.
 	boltLockTimeout = time.Second
 
-	// voteHeader: checksum 4, current term 8, term of the last vote 8, withheld 1; then the
+	// voteHeaderLen: checksum 4, current term 8, term of the last vote 8, withheld 1; then the
 	// candidate.
-	voteHeader = 21
+	voteHeaderLen = 21
 )
 
 // idKey has the journal's id, which connects segments and votes.
@@ -39,9 +39,9 @@ var errNotFound = errors.New("not found")
 
 // Raft's keys.
 const (
-	currentTerm = "CurrentTerm"
-	votedTerm   = "LastVoteTerm"
-	votedFor    = "LastVoteCand"
+	keyCurrentTerm = "CurrentTerm"
+	keyVotedTerm   = "LastVoteTerm"
+	keyVotedFor    = "LastVoteCand"
 )
 
 // voteStore is the file with the votes of all replicas. It is replaced at the first vote after a
@@ -49,16 +49,16 @@ const (
 // process if any is damaged. Before that nothing is written: a node that refuses to start must not
 // change files.
 type voteStore struct {
-	dir   string
-	id    []byte            // of the journal
-	found map[string][]byte // values by key at the start
-	mu    sync.Mutex        // one write at a time, so that the deadline covers only the disk
-	db    *raftboltdb.BoltStore
+	dir           string
+	walID         []byte            // of the journal
+	initialValues map[string][]byte // values by key at the start
+	mu            sync.Mutex        // one write at a time, so that the deadline covers only the disk
+	db            *raftboltdb.BoltStore
 }
 
 func (s *voteStore) set(key, value []byte) (err error) {
 	if s.db == nil {
-		if err := writeVotes(s.dir, s.found); err != nil {
+		if err := writeVotes(s.dir, s.initialValues); err != nil {
 			return err
 		}
 		if s.db, err = openBolt(s.dir, votesFile, bbolt.Options{}); err != nil {
@@ -103,12 +103,12 @@ func (s *voteStore) close() error {
 // although Raft sets it in two steps: after a crash between two writes a replica could vote twice
 // in a term (hashicorp/raft issue 661). Failures end the node, as with a Log.
 type Votes struct {
-	journal *Journal
-	key     string
+	wal *Journal
+	key string
 
-	mu   sync.Mutex
-	vote vote
-	next uint64 // term of the next vote
+	mu           sync.Mutex
+	vote         vote
+	nextVoteTerm uint64 // term of the next vote
 }
 
 type vote struct {
@@ -118,7 +118,7 @@ type vote struct {
 }
 
 func (v vote) encode() []byte {
-	b := make([]byte, checksumLen, voteHeader+len(v.votedFor))
+	b := make([]byte, checksumLen, voteHeaderLen+len(v.votedFor))
 	b = binary.LittleEndian.AppendUint64(b, v.term)
 	b = binary.LittleEndian.AppendUint64(b, v.votedTerm)
 	withheld := byte(0)
@@ -131,20 +131,20 @@ func (v vote) encode() []byte {
 }
 
 func decodeVote(b []byte) (v vote, err error) {
-	if len(b) < voteHeader || binary.LittleEndian.Uint32(b) != crc32.Checksum(b[checksumLen:], castagnoli) {
+	if len(b) < voteHeaderLen || binary.LittleEndian.Uint32(b) != crc32.Checksum(b[checksumLen:], castagnoli) {
 		return v, errors.New("checksum mismatch")
 	}
 	return vote{
 		term: binary.LittleEndian.Uint64(b[4:]), votedTerm: binary.LittleEndian.Uint64(b[12:]),
-		withheld: b[20] == 1, votedFor: bytes.Clone(b[voteHeader:]),
+		withheld: b[20] == 1, votedFor: bytes.Clone(b[voteHeaderLen:]),
 	}, nil
 }
 
 func voteKey(shard int) string { return fmt.Sprintf("vote-%04d", shard) }
 
-func openBolt(dir, name string, how bbolt.Options) (*raftboltdb.BoltStore, error) {
-	how.Timeout, how.NoFreelistSync, how.FreelistType = boltLockTimeout, true, bbolt.FreelistMapType
-	return raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, name), NoSync: how.NoSync, BoltOptions: &how})
+func openBolt(dir, name string, opts bbolt.Options) (*raftboltdb.BoltStore, error) {
+	opts.Timeout, opts.NoFreelistSync, opts.FreelistType = boltLockTimeout, true, bbolt.FreelistMapType
+	return raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, name), NoSync: opts.NoSync, BoltOptions: &opts})
 }
 
 // createVotes creates the file and the journal's id. Every replica gets a value, so that a missing
@@ -168,16 +168,16 @@ func (j *Journal) loadVotes() error {
 			return err
 		}
 		defer func() { _ = db.Close() }() // opened for reading
-		if j.votes.id, err = db.Get([]byte(idKey)); err != nil {
+		if j.votes.walID, err = db.Get([]byte(idKey)); err != nil {
 			return fmt.Errorf("write-ahead log ID: %w", err)
 		}
-		j.votes.found = map[string][]byte{idKey: j.votes.id}
+		j.votes.initialValues = map[string][]byte{idKey: j.votes.walID}
 		for shard, l := range j.logs {
-			l.votes = &Votes{journal: j, key: voteKey(shard)}
+			l.votes = &Votes{wal: j, key: voteKey(shard)}
 			value, err := db.Get([]byte(l.votes.key))
 			if err == nil {
 				l.votes.vote, err = decodeVote(value)
-				j.votes.found[l.votes.key] = value
+				j.votes.initialValues[l.votes.key] = value
 			}
 			if err != nil {
 				return fmt.Errorf("vote for shard %d: %w", shard, err)
@@ -186,7 +186,7 @@ func (j *Journal) loadVotes() error {
 		return nil
 	})
 	if err != nil && !Unread(err) {
-		return j.damage(path, -1, "%v", err)
+		return j.damageError(path, -1, "%v", err)
 	}
 	return err
 }
@@ -194,34 +194,34 @@ func (j *Journal) loadVotes() error {
 // Votes are the term and vote of the log's replica.
 func (l *Log) Votes() *Votes { return l.votes }
 
-// change writes a vote and returns when it is on disk.
-func (v *Votes) change(to vote) {
+// persist writes a vote and returns when it is on disk.
+func (v *Votes) persist(to vote) {
 	err := func() error {
-		s := &v.journal.votes
+		s := &v.wal.votes
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		defer v.journal.begin(&v.journal.voting)()
+		defer v.wal.beginWrite(&v.wal.voteWrite)()
 		return guardPanic(func() error { return s.set([]byte(v.key), to.encode()) })
 	}()
 	if err != nil {
-		v.journal.Fail(fmt.Errorf("cannot write a Raft vote to %s: %w. %s", v.journal.cfg.Dir, err, neverAgain))
+		v.wal.Fail(fmt.Errorf("cannot write a Raft vote to %s: %w. %s", v.wal.cfg.Dir, err, failedWriteAdvice))
 	}
-	if first := v.journal.Failure(); first != nil {
-		v.journal.Fail(first)
+	if first := v.wal.Failure(); first != nil {
+		v.wal.Fail(first)
 	}
 	v.vote = to
 }
 
 // Set implements raft.StableStore.
 func (v *Votes) Set(key, value []byte) error {
-	if string(key) != votedFor {
+	if string(key) != keyVotedFor {
 		return fmt.Errorf("unknown key %q", key)
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	to := v.vote
-	to.votedTerm, to.votedFor = v.next, bytes.Clone(value)
-	v.change(to)
+	to.votedTerm, to.votedFor = v.nextVoteTerm, bytes.Clone(value)
+	v.persist(to)
 	return nil
 }
 
@@ -230,12 +230,12 @@ func (v *Votes) SetUint64(key []byte, value uint64) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	switch string(key) {
-	case votedTerm:
-		v.next = value // Raft sets the candidate next
-	case currentTerm:
+	case keyVotedTerm:
+		v.nextVoteTerm = value // Raft sets the candidate next
+	case keyCurrentTerm:
 		to := v.vote
 		to.term = value
-		v.change(to)
+		v.persist(to)
 	default:
 		return fmt.Errorf("unknown key %q", key)
 	}
@@ -246,7 +246,7 @@ func (v *Votes) SetUint64(key []byte, value uint64) error {
 func (v *Votes) Get(key []byte) ([]byte, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if string(key) != votedFor || len(v.vote.votedFor) == 0 {
+	if string(key) != keyVotedFor || len(v.vote.votedFor) == 0 {
 		return nil, errNotFound
 	}
 	return bytes.Clone(v.vote.votedFor), nil
@@ -257,9 +257,9 @@ func (v *Votes) GetUint64(key []byte) (value uint64, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	switch string(key) {
-	case votedTerm:
+	case keyVotedTerm:
 		value = v.vote.votedTerm
-	case currentTerm:
+	case keyCurrentTerm:
 		value = v.vote.term
 	}
 	if value == 0 {
@@ -282,5 +282,5 @@ func (v *Votes) Withhold(withheld bool) {
 	defer v.mu.Unlock()
 	to := v.vote
 	to.withheld = withheld
-	v.change(to)
+	v.persist(to)
 }

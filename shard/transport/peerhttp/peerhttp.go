@@ -28,13 +28,13 @@ import (
 const Magic = "STKR"
 
 const (
-	// maxRequest limits a request. The longest asks for 1,000 SKUs.
-	maxRequest = 128 << 10
-	// maxDocument limits a document of an answer. Only the messages in transit in reports can grow;
+	// maxRequestSize limits a request. The longest asks for 1,000 SKUs.
+	maxRequestSize = 128 << 10
+	// maxDocumentSize limits a document of an answer. Only the messages in transit in reports can grow;
 	// everything else has less than 8 MiB.
-	maxDocument = 16 << 20
-	// maxRefusal limits the text of an error, maxHead what comes before a body.
-	maxRefusal, maxHead = 4 << 10, 4 << 10
+	maxDocumentSize = 16 << 20
+	// maxErrorSize limits the text of an error, maxHeaderSize what comes before a body.
+	maxErrorSize, maxHeaderSize = 4 << 10, 4 << 10
 
 	// readTimeout is how long a request may take to arrive.
 	readTimeout = 10 * time.Second
@@ -46,18 +46,18 @@ const (
 	// idleTimeout is how long an unused connection is kept. The server keeps it longer, so that no request
 	// meets its end.
 	idleTimeout = 30 * time.Second
-	// maxIdle is how many are kept: as many requests as a node usually sends another one at once.
-	maxIdle = 64
+	// maxIdleConns is how many are kept: as many requests as a node usually sends another one at once.
+	maxIdleConns = 64
 )
 
 // timeoutHeader has the time that is left for a request.
 const timeoutHeader = "Stockade-Timeout"
 
-// sparse leaves out what is zero.
-var sparse = json.OmitZeroStructFields(true)
+// omitZeroFields leaves out what is zero.
+var omitZeroFields = json.OmitZeroStructFields(true)
 
 // Encode writes a document.
-func Encode(v any) ([]byte, error) { return json.Marshal(v, sparse) }
+func Encode(v any) ([]byte, error) { return json.Marshal(v, omitZeroFields) }
 
 // Decode reads a document.
 func Decode(b []byte, v any) error { return json.Unmarshal(b, v) }
@@ -65,16 +65,16 @@ func Decode(b []byte, v any) error { return json.Unmarshal(b, v) }
 // NewServer makes a server for the requests of nodes. Its connections end with Close.
 func NewServer(h http.Handler, log *slog.Logger) *http.Server {
 	return &http.Server{
-		Handler: h, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: 2 * idleTimeout, MaxHeaderBytes: maxHead,
+		Handler: h, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: 2 * idleTimeout, MaxHeaderBytes: maxHeaderSize,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 	}
 }
 
 // Handle has answer serve the requests at a path. Its context ends when the sender leaves or gives up; its
 // error is sent as text.
-func Handle[Q, A any](mux *http.ServeMux, path string, answer func(context.Context, Q) (A, error)) {
+func Handle[Q, A any](mux *http.ServeMux, path string, handler func(context.Context, Q) (A, error)) {
 	HandleEach(mux, path, func(ctx context.Context, q Q, send func(A) error) error {
-		a, err := answer(ctx, q)
+		a, err := handler(ctx, q)
 		if err != nil {
 			return err
 		}
@@ -84,11 +84,11 @@ func Handle[Q, A any](mux *http.ServeMux, path string, answer func(context.Conte
 
 // HandleEach is Handle for answers of several documents, which need not fit into memory together. send fails
 // when the sender of the request has left, or reads nothing.
-func HandleEach[Q, A any](mux *http.ServeMux, path string, answer func(ctx context.Context, q Q, send func(A) error) error) {
+func HandleEach[Q, A any](mux *http.ServeMux, path string, handler func(ctx context.Context, q Q, send func(A) error) error) {
 	mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 		var q Q
 		// All of it first: what it becomes may be much longer, and must not wait for a slow sender.
-		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxRequest))
+		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxRequestSize))
 		if err == nil {
 			err = Decode(body, &q)
 		}
@@ -99,13 +99,13 @@ func HandleEach[Q, A any](mux *http.ServeMux, path string, answer func(ctx conte
 		connection := http.NewResponseController(w)
 		_ = connection.SetReadDeadline(time.Time{}) // the request is here, and its sender may wait
 		ctx := r.Context()
-		if left, err := time.ParseDuration(r.Header.Get(timeoutHeader)); err == nil {
+		if timeout, err := time.ParseDuration(r.Header.Get(timeoutHeader)); err == nil {
 			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, left)
+			ctx, cancel = context.WithTimeout(ctx, timeout)
 			defer cancel()
 		}
 		begun := false
-		err = answer(ctx, q, func(a A) error {
+		err = handler(ctx, q, func(a A) error {
 			b, err := Encode(a)
 			if err != nil {
 				return err
@@ -131,14 +131,14 @@ func NewClient(dial func(context.Context) (net.Conn, error)) *http.Transport {
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout) // ctx does not end with the request
 			defer cancel()
-			return open(ctx, dial)
+			return dialWithMagic(ctx, dial)
 		},
-		MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: maxHead, DisableCompression: true,
+		MaxIdleConnsPerHost: maxIdleConns, IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: maxHeaderSize, DisableCompression: true,
 	}
 }
 
-// open dials, and sends the magic.
-func open(ctx context.Context, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
+// dialWithMagic dials, and sends the magic.
+func dialWithMagic(ctx context.Context, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
 	c, err := dial(ctx)
 	if err != nil {
 		return nil, err
@@ -161,20 +161,20 @@ func Call[A any](ctx context.Context, c *http.Transport, path string, request an
 }
 
 // CallEach is Call for answers of several documents. An error of take ends it.
-func CallEach[A any](ctx context.Context, c *http.Transport, path string, request any, take func(A) error) error {
-	answer, err := post(ctx, c, path, request)
+func CallEach[A any](ctx context.Context, c *http.Transport, path string, request any, consume func(A) error) error {
+	response, err := post(ctx, c, path, request)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	if answer.StatusCode != http.StatusOK {
-		text, err := io.ReadAll(io.LimitReader(answer.Body, maxRefusal))
+	defer func() { _ = response.Body.Close() }()
+	if response.StatusCode != http.StatusOK {
+		text, err := io.ReadAll(io.LimitReader(response.Body, maxErrorSize))
 		return errors.Join(fmt.Errorf("peer returned an error: %s", bytes.TrimSpace(text)), err)
 	}
-	limited := &io.LimitedReader{R: answer.Body}
+	limited := &io.LimitedReader{R: response.Body}
 	documents := jsontext.NewDecoder(limited)
 	for {
-		limited.N = maxDocument
+		limited.N = maxDocumentSize
 		var a A
 		switch err := json.UnmarshalDecode(documents, &a); {
 		case errors.Is(err, io.EOF):
@@ -182,7 +182,7 @@ func CallEach[A any](ctx context.Context, c *http.Transport, path string, reques
 		case err != nil:
 			return fmt.Errorf("read response: %w", err)
 		}
-		if err := take(a); err != nil {
+		if err := consume(a); err != nil {
 			return err
 		}
 	}

@@ -68,7 +68,7 @@ func TestEndOfRequests(t *testing.T) {
 			t.Errorf("after the deadline: %v", err)
 		}
 
-		long, answer := strings.NewReader(`"`+strings.Repeat("x", maxRequest)+`"`), httptest.NewRecorder()
+		long, answer := strings.NewReader(`"`+strings.Repeat("x", maxRequestSize)+`"`), httptest.NewRecorder()
 		if mux.ServeHTTP(answer, httptest.NewRequest(http.MethodPost, "/wait", long)); answer.Code != http.StatusBadRequest {
 			t.Errorf("too long a request: %d", answer.Code)
 		}

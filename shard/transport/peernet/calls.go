@@ -16,8 +16,8 @@ var (
 	ErrTimeout = errors.New("timed out waiting for the node")
 )
 
-// call is a request without an answer so far.
-type call struct {
-	caller Caller
-	batch  uint64 // number of the write that sends it
+// pendingCall is a request without an answer so far.
+type pendingCall struct {
+	handler  Caller
+	writeSeq uint64 // number of the write that sends it
 }

@@ -15,53 +15,53 @@ import (
 )
 
 const (
-	// lookInterval is how often connections are checked; a silent node is pinged.
-	lookInterval = 250 * time.Millisecond
+	// livenessInterval is how often connections are checked; a silent node is pinged.
+	livenessInterval = 250 * time.Millisecond
 
-	// silenceLimit is how long a node may be silent before its connection is closed: about an
+	// idleTimeout is how long a node may be silent before its connection is closed: about an
 	// election timeout. Even busy machines rarely need so long.
-	silenceLimit = 1500 * time.Millisecond
+	idleTimeout = 1500 * time.Millisecond
 )
 
 var (
-	errClosed   = errors.New("the connection is closed")
-	errSilent   = errors.New("the node stopped responding")
-	errReplaced = errors.New("the node has opened a new connection")
-	errUnread   = errors.New("the node is not reading from the connection")
+	errClosed         = errors.New("the connection is closed")
+	errUnresponsive   = errors.New("the node stopped responding")
+	errReplaced       = errors.New("the node has opened a new connection")
+	errPeerNotReading = errors.New("the node is not reading from the connection")
 )
 
 // Conn is a connection on which both sides send requests. All methods are safe for concurrent use.
 // Its two goroutines, receive and send, end with it; receive blocks only on the network.
 type Conn struct {
-	nc      net.Conn
-	peer    string // name of the other node; empty if it is none
-	process uint16 // on the other side, see twin.go; 0: unknown
-	dialled bool   // by this side
-	handle  *handlers
-	wake    chan struct{}   // signals data to send, or the end of the connection
-	life    context.Context // see Life
-	die     context.CancelFunc
-	heard   atomic.Bool  // data has arrived since the last check
-	open    atomic.Int64 // unanswered requests of the other side
+	nc              net.Conn
+	peer            string // name of the other node; empty if it is none
+	processID       uint16 // on the other side, see twin.go; 0: unknown
+	dialled         bool   // by this side
+	handlers        *handlerTable
+	wake            chan struct{}   // signals data to send, or the end of the connection
+	ctx             context.Context // see Life
+	cancel          context.CancelFunc
+	receivedData    atomic.Bool  // data has arrived since the last check
+	pendingRequests atomic.Int64 // unanswered requests of the other side
 
-	mu    sync.Mutex // guards the following fields
-	out   outbox
-	calls *deadlines.Set[call]
-	last  uint64 // the number of the newest call
-	quiet time.Duration
-	ended ending
+	mu         sync.Mutex // guards the following fields
+	queue      writeQueue
+	calls      *deadlines.Set[pendingCall]
+	lastCallID uint64 // the number of the newest call
+	idleTime   time.Duration
+	closed     closeInfo
 }
 
-// ending is why and when a connection was closed. It is zero while it is open.
-type ending struct {
+// closeInfo is why and when a connection was closed. It is zero while it is open.
+type closeInfo struct {
 	err error
 	at  time.Time
 }
 
-func newConn(nc net.Conn, peer string, dialled bool, h *handlers) *Conn {
-	c := &Conn{nc: nc, peer: peer, dialled: dialled, handle: h, wake: make(chan struct{}, 1), out: outbox{batch: 1}}
-	c.life, c.die = context.WithCancel(context.Background())
-	c.calls = deadlines.New[call](c.expire)
+func newConn(nc net.Conn, peer string, dialled bool, h *handlerTable) *Conn {
+	c := &Conn{nc: nc, peer: peer, dialled: dialled, handlers: h, wake: make(chan struct{}, 1), queue: writeQueue{writeSeq: 1}}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.calls = deadlines.New[pendingCall](c.expireCalls)
 	return c
 }
 
@@ -69,29 +69,29 @@ func newConn(nc net.Conn, peer string, dialled bool, h *handlers) *Conn {
 func (c *Conn) Peer() string { return c.peer }
 
 // Open is the number of unanswered requests of the other side, including the one being handled.
-func (c *Conn) Open() int { return int(c.open.Load()) }
+func (c *Conn) Open() int { return int(c.pendingRequests.Load()) }
 
-// fail closes the connection and ends all calls.
-func (c *Conn) fail(err error) {
+// closeWithError closes the connection and ends all calls.
+func (c *Conn) closeWithError(err error) {
 	c.mu.Lock()
-	if c.ended.err != nil {
+	if c.closed.err != nil {
 		c.mu.Unlock()
 		return
 	}
-	c.ended = ending{err, time.Now()}
-	left := c.calls.Clear()
-	c.out.drop()
-	batch := c.out.batch
+	c.closed = closeInfo{err, time.Now()}
+	pending := c.calls.Clear()
+	c.queue.discard()
+	batch := c.queue.writeSeq
 	c.mu.Unlock()
-	c.die()
+	c.cancel()
 	_ = c.nc.Close()
 	signal(c.wake)
 	unsent := fmt.Errorf("%w: %w", ErrUnsent, err)
-	for _, k := range left {
-		if k.batch == batch {
-			k.caller.Answered(nil, unsent)
+	for _, k := range pending {
+		if k.writeSeq == batch {
+			k.handler.Answered(nil, unsent)
 		} else {
-			k.caller.Answered(nil, err)
+			k.handler.Answered(nil, err)
 		}
 	}
 }
@@ -105,67 +105,67 @@ func signal(wake chan struct{}) {
 }
 
 // Call sends a request and sets its number. The request may wait for others, but at most for delay.
-func (c *Conn) Call(h Header, m Message, deadline time.Time, delay time.Duration, caller Caller) {
+func (c *Conn) Call(h Header, m Message, deadline time.Time, delay time.Duration, handler Caller) {
 	c.mu.Lock()
-	if err := c.ended.err; err != nil {
+	if err := c.closed.err; err != nil {
 		c.mu.Unlock()
-		caller.Answered(nil, fmt.Errorf("%w: %w", ErrUnsent, err))
+		handler.Answered(nil, fmt.Errorf("%w: %w", ErrUnsent, err))
 		return
 	}
-	c.last++
-	h.Call = c.last
-	c.calls.Add(h.Call, deadline, call{caller, c.out.batch})
-	if m.Size() > maxBody {
+	c.lastCallID++
+	h.Call = c.lastCallID
+	c.calls.Add(h.Call, deadline, pendingCall{handler, c.queue.writeSeq})
+	if m.Size() > maxBodyLen {
 		c.mu.Unlock()
-		c.post(h, m)
+		c.enqueue(h, m)
 		return
 	}
-	c.out.add(h, m)
-	full := c.out.full()
+	c.queue.add(h, m)
+	full := c.queue.isFull()
 	if delay > 0 {
-		c.out.within(delay, c.flush)
+		c.queue.scheduleFlush(delay, c.flush)
 	}
 	c.mu.Unlock()
 	if delay == 0 {
-		c.queued(full)
+		c.wakeWriter(full)
 	}
 }
 
 // Answer answers a request.
 func (c *Conn) Answer(id uint64, m Message) {
-	c.open.Add(-1)
-	c.post(Header{Kind: KindAnswer, Call: id}, m)
+	c.pendingRequests.Add(-1)
+	c.enqueue(Header{Kind: KindAnswer, Call: id}, m)
 }
 
 // Refuse answers a request with an error.
-func (c *Conn) Refuse(id uint64, why error) {
-	c.open.Add(-1)
-	c.post(Header{Kind: KindRefusal, Call: id}, Text(why.Error()))
+func (c *Conn) Refuse(id uint64, reason error) {
+	c.pendingRequests.Add(-1)
+	c.enqueue(Header{Kind: KindRefusal, Call: id}, Text(reason.Error()))
 }
 
-// post sends a message without a delay.
-func (c *Conn) post(h Header, m Message) {
+// enqueue sends a message without a delay.
+func (c *Conn) enqueue(h Header, m Message) {
 	var frame []byte
-	if m.Size() > maxBody {
+	if m.Size() > maxBodyLen {
 		frame = AppendFrame(make([]byte, 0, headerLen+m.Size()), h, m)
 	}
 	c.mu.Lock()
 	switch {
-	case c.ended.err != nil:
+	case c.closed.err != nil:
 	case frame != nil:
-		c.out.addLarge(frame)
+		c.queue.addLarge(frame)
 	default:
-		c.out.add(h, m)
+		c.queue.add(h, m)
 	}
-	full := c.out.full()
+	full := c.queue.isFull()
 	c.mu.Unlock()
-	c.queued(full)
+	c.wakeWriter(full)
 }
 
-// queued wakes the sender, or ends the connection if full.
-func (c *Conn) queued(full bool) {
+// wakeWriter wakes the sender, or ends the connection if full.
+func (c *Conn) wakeWriter(full bool) {
 	if full {
-		c.fail(errUnread)
+		c.closeWithError(errPeerNotReading)
 	}
 	signal(c.wake)
 }
@@ -173,19 +173,19 @@ func (c *Conn) queued(full bool) {
 // flush sends delayed frames.
 func (c *Conn) flush() {
 	c.mu.Lock()
-	c.out.armed = false
+	c.queue.armed = false
 	c.mu.Unlock()
 	signal(c.wake)
 }
 
-// send writes queued frames until the connection is closed.
-func (c *Conn) send() {
+// writeLoop writes queued frames until the connection is closed.
+func (c *Conn) writeLoop() {
 	var spare []byte
 	for {
 		<-c.wake
 		runtime.Gosched() // let runnable goroutines add their frames first
 		for {
-			b, err := c.take(spare)
+			b, err := c.nextWrite(spare)
 			if err != nil {
 				return
 			}
@@ -194,136 +194,136 @@ func (c *Conn) send() {
 				break
 			}
 			if _, err := c.nc.Write(b); err != nil {
-				c.fail(err)
+				c.closeWithError(err)
 				return
 			}
-			if spare = b[:0]; cap(b) > maxSpare {
+			if spare = b[:0]; cap(b) > maxReusedBufferSize {
 				spare = nil
 			}
 		}
 	}
 }
 
-// take returns the data for the next write, and keeps spare for the one after it.
-func (c *Conn) take(spare []byte) ([]byte, error) {
+// nextWrite returns the data for the next write, and keeps spare for the one after it.
+func (c *Conn) nextWrite(spare []byte) ([]byte, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.ended.err != nil {
-		return nil, c.ended.err
+	if c.closed.err != nil {
+		return nil, c.closed.err
 	}
-	return c.out.next(spare), nil
+	return c.queue.next(spare), nil
 }
 
 // Request is a request of the other side. Its handler must answer or refuse it.
 type Request struct {
 	Header
-	From *Conn
-	Body []byte // valid until the handler returns; see Keep
-	kept bool
+	From     *Conn
+	Body     []byte // valid until the handler returns; see Keep
+	ownsBody bool
 }
 
 // Keep returns the body for use after the handler has returned.
 func (r *Request) Keep() []byte {
-	if r.kept {
+	if r.ownsBody {
 		return r.Body
 	}
 	return bytes.Clone(r.Body)
 }
 
-// handlers process requests by kind. An error from one ends the connection.
-type handlers [kindEnd]func(Request) error
+// handlerTable process requests by kind. An error from one ends the connection.
+type handlerTable [kindEnd]func(Request) error
 
-// receive dispatches messages until the connection ends.
-func (c *Conn) receive() {
+// readLoop dispatches messages until the connection ends.
+func (c *Conn) readLoop() {
 	frames := NewReader(c.nc)
 	for {
-		h, body, kept, err := frames.Next()
+		h, body, owned, err := frames.Next()
 		if err == nil {
-			if !c.heard.Load() {
-				c.heard.Store(true)
+			if !c.receivedData.Load() {
+				c.receivedData.Store(true)
 			}
-			err = c.dispatch(h, body, kept)
+			err = c.dispatch(h, body, owned)
 		}
 		if err != nil {
-			c.fail(err)
+			c.closeWithError(err)
 			return
 		}
 	}
 }
 
-func (c *Conn) dispatch(h Header, body []byte, kept bool) error {
+func (c *Conn) dispatch(h Header, body []byte, owned bool) error {
 	switch h.Kind {
 	case kindPing:
-		c.post(Header{Kind: kindPong}, Text(""))
+		c.enqueue(Header{Kind: kindPong}, Text(""))
 	case kindPong:
 	case KindAnswer:
-		c.answered(h.Call, body, nil)
+		c.completeCall(h.Call, body, nil)
 	case KindRefusal:
-		c.answered(h.Call, nil, errors.New(string(body)))
+		c.completeCall(h.Call, nil, errors.New(string(body)))
 	default:
-		if h.Kind >= kindEnd || c.handle[h.Kind] == nil {
-			return errKind
+		if h.Kind >= kindEnd || c.handlers[h.Kind] == nil {
+			return errUnknownKind
 		}
-		c.open.Add(1)
-		return c.handle[h.Kind](Request{h, c, body, kept})
+		c.pendingRequests.Add(1)
+		return c.handlers[h.Kind](Request{h, c, body, owned})
 	}
 	return nil
 }
 
-// answered ends a call. It ignores late and repeated answers.
-func (c *Conn) answered(id uint64, answer []byte, err error) {
+// completeCall ends a call. It ignores late and repeated answers.
+func (c *Conn) completeCall(id uint64, body []byte, err error) {
 	c.mu.Lock()
 	k, ok := c.calls.Take(id)
 	c.mu.Unlock()
 	if ok {
-		k.caller.Answered(answer, err)
+		k.handler.Answered(body, err)
 	}
 }
 
-// expire ends overdue calls.
-func (c *Conn) expire() {
+// expireCalls ends overdue calls.
+func (c *Conn) expireCalls() {
 	c.mu.Lock()
-	over := c.calls.Due(time.Now())
+	overdue := c.calls.Due(time.Now())
 	c.mu.Unlock()
-	for _, k := range over {
-		k.caller.Answered(nil, ErrTimeout)
+	for _, k := range overdue {
+		k.handler.Answered(nil, ErrTimeout)
 	}
 }
 
-// look expires calls, and pings or gives up a silent node. It runs every lookInterval.
-func (c *Conn) look() {
+// checkLiveness expires calls, and pings or gives up a silent node. It runs every livenessInterval.
+func (c *Conn) checkLiveness() {
 	c.mu.Lock()
-	if c.heard.Swap(false) {
-		c.quiet = 0
+	if c.receivedData.Swap(false) {
+		c.idleTime = 0
 	} else {
-		c.quiet += lookInterval
+		c.idleTime += livenessInterval
 	}
-	quiet := c.quiet
+	quiet := c.idleTime
 	c.mu.Unlock()
 	switch {
-	case quiet >= silenceLimit:
-		c.fail(errSilent)
+	case quiet >= idleTimeout:
+		c.closeWithError(errUnresponsive)
 	case quiet > 0:
-		c.post(Header{Kind: kindPing}, Text(""))
+		c.enqueue(Header{Kind: kindPing}, Text(""))
 	}
 }
 
 // Life is a context that ends with the connection.
-func (c *Conn) Life() context.Context { return c.life }
+func (c *Conn) Life() context.Context { return c.ctx }
 
 // Ended reports whether the connection is closed.
-func (c *Conn) Ended() bool { return c.why() != nil }
+func (c *Conn) Ended() bool { return c.closeErr() != nil }
 
-// why is the error that closed the connection; nil while it is open.
-func (c *Conn) why() error {
+// closeErr is the error that closed the connection; nil while it is open.
+func (c *Conn) closeErr() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.ended.err
+	return c.closed.err
 }
 
-// end is when the connection was closed; zero while it is open.
-func (c *Conn) end() time.Time {
+// closedAt is when the connection was closed; zero while it is open.
+func (c *Conn) closedAt() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.ended.at
+	return c.closed.at
 }

@@ -35,7 +35,7 @@ func TestBrokenConnectionEndsItsCalls(t *testing.T) {
 			if r := a.ask("b", kindEcho, "x", time.Minute, 0); !errors.Is(r.err, ErrUnreachable) {
 				t.Errorf("without a connection: %v", r.err)
 			}
-			time.Sleep(2 * minRedial)
+			time.Sleep(2 * minRedialDelay)
 			a.ask("b", kindEcho, "again", time.Minute, 0).says(t, "again")
 		})
 	})
@@ -54,7 +54,7 @@ func TestSilentNodeIsGivenUp(t *testing.T) {
 			w.Pause("b", true)
 			r := a.ask("b", kindEcho, "x", time.Minute, 0)
 			<-r.done
-			if d := r.at.Sub(began); !errors.Is(r.err, errSilent) || d < silenceLimit-lookInterval || d > silenceLimit+lookInterval {
+			if d := r.at.Sub(began); !errors.Is(r.err, errUnresponsive) || d < idleTimeout-livenessInterval || d > idleTimeout+livenessInterval {
 				t.Errorf("after %v: %v", d, r.err)
 			}
 			w.Resume()
@@ -109,17 +109,17 @@ func TestLargeMessagesHoldUpNothing(t *testing.T) {
 		near, far := net.Pipe()
 		c := newConn(near, "b", true, nil)
 		var done sync.WaitGroup
-		done.Go(c.send)
-		c.post(Header{Kind: KindAnswer}, Text(strings.Repeat("x", 3*maxBody)))
+		done.Go(c.writeLoop)
+		c.enqueue(Header{Kind: KindAnswer}, Text(strings.Repeat("x", 3*maxBodyLen)))
 		synctest.Wait() // the first piece is being sent
-		c.post(Header{Kind: kindPing}, Text(""))
+		c.enqueue(Header{Kind: kindPing}, Text(""))
 		frames := NewReader(far)
-		for i, want := range []Kind{kindPiece, kindPing, kindPiece, kindPiece, kindPiece} {
-			if h, _, err := frames.frame(); err != nil || h.Kind != want {
+		for i, want := range []Kind{kindFragment, kindPing, kindFragment, kindFragment, kindFragment} {
+			if h, _, err := frames.readFrame(); err != nil || h.Kind != want {
 				t.Errorf("frame %d has kind %d: %v", i, h.Kind, err)
 			}
 		}
-		c.fail(errClosed)
+		c.closeWithError(errClosed)
 		done.Wait()
 	})
 }
@@ -131,13 +131,13 @@ func TestUnreadConnectionIsClosed(t *testing.T) {
 		defer far.Close()
 		c := newConn(near, "b", true, nil)
 		var done sync.WaitGroup
-		done.Go(c.send)
-		body := Text(strings.Repeat("x", maxBody))
-		for i := 0; c.why() == nil; i++ {
-			if i*maxBody > 2*maxUnsent {
+		done.Go(c.writeLoop)
+		body := Text(strings.Repeat("x", maxBodyLen))
+		for i := 0; c.closeErr() == nil; i++ {
+			if i*maxBodyLen > 2*maxQueuedBytes {
 				t.Fatal("it takes everything")
 			}
-			c.post(Header{Kind: KindAnswer}, body)
+			c.enqueue(Header{Kind: KindAnswer}, body)
 		}
 		done.Wait()
 	})
@@ -157,7 +157,7 @@ func TestBothChooseTheSameConnection(t *testing.T) {
 					t.Fatalf("a has %+v, b has %+v", from, to)
 				}
 				n.Break("a", "b")
-				time.Sleep(2 * maxRedial)
+				time.Sleep(2 * maxRedialDelay)
 			}
 		})
 	})
@@ -204,7 +204,7 @@ func TestNonsenseIsLogged(t *testing.T) {
 				t.Errorf("logged: %s", log.String())
 			}
 			c := dialTo(t, n, "b")
-			_, err := greet(c, greeting{format: format.First, cluster: testCluster, target: "b", self: "a"}, time.Now().Add(time.Second))
+			_, err := clientHandshake(c, handshake{format: format.First, cluster: testCluster, target: "b", self: "a"}, time.Now().Add(time.Second))
 			check(t, err)
 			_, err = c.Write(last)
 			check(t, err)
@@ -226,9 +226,9 @@ func TestRetain(t *testing.T) {
 			conn, err := before.Conn(t.Context())
 			check(t, err)
 			a.Retain(func(name string) bool { return name != "b" })
-			<-conn.life.Done()
+			<-conn.ctx.Done()
 			<-time.After(time.Minute)
-			if before.Current() != nil || len(a.all()) != 0 {
+			if before.Current() != nil || len(a.allConns()) != 0 {
 				t.Error("there is a connection again")
 			}
 			_, err = a.Peer("b").Conn(t.Context())

@@ -13,7 +13,7 @@
 // After the greeting (see greeting) each side sends frames: a header of 16 bytes, and a body.
 // Numbers are little-endian.
 //
-//	length  4 bytes  of the body, at most maxBody
+//	length  4 bytes  of the body, at most maxBodyLen
 //	kind    1 byte
 //	0       1 byte
 //	shard   2 bytes

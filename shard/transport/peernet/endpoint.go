@@ -40,66 +40,66 @@ type Config struct {
 // Endpoint is a process's end of its connections to nodes. All methods are safe for concurrent
 // use, but for Handle and HandleStreams.
 type Endpoint struct {
-	cfg     Config
-	handle  handlers
-	streams [purposes]func(c net.Conn, from string, shard uint16)
-	life    context.Context // ends with Close
-	end     context.CancelFunc
-	done    sync.WaitGroup
-	process uint16 // tells this process from others that are the same node; 0: it is no node
+	cfg            Config
+	handlers       handlerTable
+	streamHandlers [numPurposes]func(c net.Conn, from string, shard uint16)
+	ctx            context.Context // ends with Close
+	cancel         context.CancelFunc
+	done           sync.WaitGroup
+	processID      uint16 // tells this process from others that are the same node; 0: it is no node
 
-	mu     sync.Mutex
-	peers  map[string]*Peer
-	conns  map[*Conn]struct{}
-	twins  map[string]time.Time // when two processes were last reported, by node
-	closed bool
+	mu                sync.Mutex
+	peers             map[string]*Peer
+	conns             map[*Conn]struct{}
+	duplicateLoggedAt map[string]time.Time // when two processes were last reported, by node
+	closed            bool
 }
 
 // New makes an endpoint. Close ends it.
 func New(cfg Config) *Endpoint {
-	e := &Endpoint{cfg: cfg, peers: make(map[string]*Peer), conns: make(map[*Conn]struct{}), twins: make(map[string]time.Time)}
+	e := &Endpoint{cfg: cfg, peers: make(map[string]*Peer), conns: make(map[*Conn]struct{}), duplicateLoggedAt: make(map[string]time.Time)}
 	if cfg.Self != "" {
-		e.process = 1 + uint16(rand.N(math.MaxUint16))
+		e.processID = 1 + uint16(rand.N(math.MaxUint16))
 	}
-	e.life, e.end = context.WithCancel(context.Background())
-	e.done.Go(e.look)
+	e.ctx, e.cancel = context.WithCancel(context.Background())
+	e.done.Go(e.monitorConns)
 	return e
 }
 
 // Handle has f take the requests of a kind. f must not wait; its error ends the connection. It is
 // called before there are connections.
-func (e *Endpoint) Handle(k Kind, f func(Request) error) { e.handle[k] = f }
+func (e *Endpoint) Handle(k Kind, f func(Request) error) { e.handlers[k] = f }
 
 // HandleStreams has f serve the connections that others Open for a purpose. f runs on a goroutine of its own, and
 // the connection is closed when it returns, or by Close. It is called before there are
 // connections.
 func (e *Endpoint) HandleStreams(p Purpose, f func(c net.Conn, from string, shard uint16)) {
-	e.streams[p] = f
+	e.streamHandlers[p] = f
 }
 
 // Context ends with Close.
-func (e *Endpoint) Context() context.Context { return e.life }
+func (e *Endpoint) Context() context.Context { return e.ctx }
 
 // Close closes all connections and waits for their goroutines.
 func (e *Endpoint) Close() {
 	e.mu.Lock()
 	e.closed = true
 	e.mu.Unlock()
-	e.end()
-	for _, c := range e.all() {
-		c.fail(errClosed)
+	e.cancel()
+	for _, c := range e.allConns() {
+		c.closeWithError(errClosed)
 	}
 	e.done.Wait()
 }
 
-// note counts what became of a connection.
-func (e *Endpoint) note(result string) {
+// countEvent counts what became of a connection.
+func (e *Endpoint) countEvent(result string) {
 	if e.cfg.Count != nil {
 		e.cfg.Count(result)
 	}
 }
 
-func (e *Endpoint) all() []*Conn {
+func (e *Endpoint) allConns() []*Conn {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	all := make([]*Conn, 0, len(e.conns))
@@ -109,20 +109,20 @@ func (e *Endpoint) all() []*Conn {
 	return all
 }
 
-// look checks the connections periodically.
-func (e *Endpoint) look() {
-	tick := time.NewTicker(lookInterval)
+// monitorConns checks the connections periodically.
+func (e *Endpoint) monitorConns() {
+	tick := time.NewTicker(livenessInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-		case <-e.life.Done():
+		case <-e.ctx.Done():
 			return
 		}
-		for _, c := range e.all() {
-			c.look()
+		for _, c := range e.allConns() {
+			c.checkLiveness()
 		}
-		e.endTwin()
+		e.exitIfDuplicate()
 	}
 }
 
@@ -132,11 +132,11 @@ var ErrRefused = errors.New("handshake rejected")
 // Accept takes a connection whose first bytes, Magic, have been read. It answers the greeting
 // before the connection's deadline, and closes the connection if it returns an error.
 func (e *Endpoint) Accept(nc net.Conn) error {
-	g, err := readGreeting(nc)
+	g, err := readHandshake(nc)
 	if err == nil {
-		v := e.judge(nc, g)
-		if _, err = nc.Write(g.answer(v, e.process)); err == nil && v != welcome {
-			err = fmt.Errorf("%w: %s", ErrRefused, verdicts[v])
+		v := e.validateHandshake(nc, g)
+		if _, err = nc.Write(g.encodeReply(v, e.processID)); err == nil && v != replyAccepted {
+			err = fmt.Errorf("%w: %s", ErrRefused, rejectionMessages[v])
 		}
 	}
 	if err == nil {
@@ -146,43 +146,43 @@ func (e *Endpoint) Accept(nc net.Conn) error {
 		_ = nc.Close()
 		return err
 	}
-	if g.purpose != forFrames {
+	if g.purpose != purposeFrames {
 		return e.serveStream(nc, g)
 	}
-	c := newConn(nc, g.self, false, &e.handle)
-	c.process = g.process
-	return e.run(c)
+	c := newConn(nc, g.self, false, &e.handlers)
+	c.processID = g.processID
+	return e.serveConn(c)
 }
 
-// judge decides about a greeting.
-func (e *Endpoint) judge(nc net.Conn, g greeting) verdict {
+// validateHandshake decides about a greeting.
+func (e *Endpoint) validateHandshake(nc net.Conn, g handshake) handshakeReply {
 	name, _, _ := strings.Cut(e.cfg.Self, ".")
 	switch {
 	case g.format.Check(e.cfg.Newest) != nil:
-		return newerFormat
+		return replyUnsupportedFormat
 	case g.cluster != e.cfg.Cluster:
-		return otherCluster
+		return replyWrongCluster
 	case g.target != e.cfg.Self && g.target != name:
-		return otherNode
-	case g.self == "" && g.purpose != forFrames:
-		return notThatNode
+		return replyWrongNode
+	case g.self == "" && g.purpose != purposeFrames:
+		return replyUnauthorized
 	case g.self != "" && e.cfg.Check != nil && e.cfg.Check(nc, g.self) != nil:
-		return notThatNode
-	case e.refuseTwin(nc, g.self, g.process):
-		return alreadyHere
+		return replyUnauthorized
+	case e.rejectDuplicate(nc, g.self, g.processID):
+		return replyDuplicateNode
 	}
-	return welcome
+	return replyAccepted
 }
 
 // serveStream has a connection served that another node has opened.
-func (e *Endpoint) serveStream(nc net.Conn, g greeting) error {
+func (e *Endpoint) serveStream(nc net.Conn, g handshake) error {
 	err := fmt.Errorf("%w: unknown connection type %d", ErrRefused, g.purpose)
-	if g.purpose < purposes && e.streams[g.purpose] != nil {
+	if g.purpose < numPurposes && e.streamHandlers[g.purpose] != nil {
 		err = e.Go(func(ctx context.Context) {
 			defer func() { _ = nc.Close() }()
 			stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
 			defer stop()
-			e.streams[g.purpose](nc, g.self, g.shard)
+			e.streamHandlers[g.purpose](nc, g.self, g.shard)
 		})
 	}
 	if err != nil {
@@ -199,42 +199,42 @@ func (e *Endpoint) Go(f func(ctx context.Context)) error {
 	if e.closed {
 		return errClosed
 	}
-	e.done.Go(func() { f(e.life) })
+	e.done.Go(func() { f(e.ctx) })
 	return nil
 }
 
-// run serves a connection.
-func (e *Endpoint) run(c *Conn) error {
-	old, err := e.add(c)
+// serveConn serves a connection.
+func (e *Endpoint) serveConn(c *Conn) error {
+	old, err := e.addConn(c)
 	if err != nil {
 		return err
 	}
 	if old != nil {
-		old.fail(errReplaced)
+		old.closeWithError(errReplaced)
 	}
 	return nil
 }
 
-// add starts to serve a connection. It may replace an old one.
-func (e *Endpoint) add(c *Conn) (old *Conn, err error) {
+// addConn starts to serve a connection. It may replace an old one.
+func (e *Endpoint) addConn(c *Conn) (old *Conn, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.closed {
 		_ = c.nc.Close()
 		return nil, errClosed
 	}
-	if e.twin(c.peer, c.process) != nil {
+	if e.duplicateConn(c.peer, c.processID) != nil {
 		_ = c.nc.Close()
 		return nil, ErrTwin
 	}
 	e.conns[c] = struct{}{}
 	if p := e.peers[c.peer]; p != nil {
-		old = p.use(c)
+		old = p.setConn(c)
 	}
-	e.done.Go(c.send)
+	e.done.Go(c.writeLoop)
 	e.done.Go(func() {
-		c.receive()
-		if err := c.why(); errors.Is(err, ErrFrame) {
+		c.readLoop()
+		if err := c.closeErr(); errors.Is(err, ErrFrame) {
 			e.cfg.Log.Warn("received a message that this version does not understand", "peer", c.peer, "from", c.nc.RemoteAddr().String(), "error", err)
 		}
 		e.mu.Lock()
@@ -251,7 +251,7 @@ func (e *Endpoint) Open(ctx context.Context, to string, p Purpose, shard uint16)
 }
 
 // dial connects to a node and greets it. It returns the process on the other side too.
-func (e *Endpoint) dial(ctx context.Context, to string, purpose Purpose, shard uint16) (_ net.Conn, process uint16, err error) {
+func (e *Endpoint) dial(ctx context.Context, to string, purpose Purpose, shard uint16) (_ net.Conn, processID uint16, err error) {
 	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
 	defer cancel()
 	c, err := e.cfg.Dial(ctx, to)
@@ -260,8 +260,8 @@ func (e *Endpoint) dial(ctx context.Context, to string, purpose Purpose, shard u
 	}
 	deadline, _ := ctx.Deadline()
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() }) // the caller has stopped waiting
-	process, err = greet(c, greeting{
-		format: e.cfg.Format(), purpose: purpose, shard: shard, cluster: e.cfg.Cluster, target: to, self: e.cfg.Self, process: e.process,
+	processID, err = clientHandshake(c, handshake{
+		format: e.cfg.Format(), purpose: purpose, shard: shard, cluster: e.cfg.Cluster, target: to, self: e.cfg.Self, processID: e.processID,
 	}, deadline)
 	if !stop() && err == nil {
 		err = ctx.Err()
@@ -270,5 +270,5 @@ func (e *Endpoint) dial(ctx context.Context, to string, purpose Purpose, shard u
 		_ = c.Close()
 		return nil, 0, fmt.Errorf("connect to %s: %w", to, err)
 	}
-	return c, process, nil
+	return c, processID, nil
 }

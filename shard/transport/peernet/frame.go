@@ -13,9 +13,9 @@ import (
 type Kind uint8
 
 const (
-	kindPing  Kind = iota + 1 // asks for a pong
-	kindPong                  // answers a ping
-	kindPiece                 // part of a longer message; call has the number of bytes in later pieces
+	kindPing     Kind = iota + 1 // asks for a pong
+	kindPong                     // answers a ping
+	kindFragment                 // part of a longer message; call has the number of bytes in later pieces
 
 	// KindAnswer is the answer to a call.
 	KindAnswer
@@ -44,25 +44,25 @@ const (
 const (
 	headerLen = 16
 
-	// maxBody is the longest body, and so how much a heartbeat may have to wait for.
-	maxBody = 32 << 10
+	// maxBodyLen is the longest body, and so how much a heartbeat may have to wait for.
+	maxBodyLen = 32 << 10
 
-	// maxMessage limits a message in pieces. Raft's largest request has 16 entries of little more
+	// maxMessageLen limits a message in pieces. Raft's largest request has 16 entries of little more
 	// than a MiB each.
-	maxMessage = 32 << 20
+	maxMessageLen = 32 << 20
 
-	// readBuffer fits any frame, and several short ones.
-	readBuffer = 2 * maxBody
+	// readBufferSize fits any frame, and several short ones.
+	readBufferSize = 2 * maxBodyLen
 )
 
 var (
 	// ErrFrame is wrapped by errors about invalid data.
 	ErrFrame = errors.New("corrupt frame")
 
-	errTooLong = fmt.Errorf("%w: too long", ErrFrame)
-	errShort   = fmt.Errorf("%w: truncated", ErrFrame)
-	errKind    = fmt.Errorf("%w: unknown kind", ErrFrame)
-	errPiece   = fmt.Errorf("%w: fragment of another message", ErrFrame)
+	errTooLong     = fmt.Errorf("%w: too long", ErrFrame)
+	errTruncated   = fmt.Errorf("%w: truncated", ErrFrame)
+	errUnknownKind = fmt.Errorf("%w: unknown kind", ErrFrame)
+	errBadFragment = fmt.Errorf("%w: fragment of another message", ErrFrame)
 )
 
 // Header starts a frame.
@@ -108,33 +108,33 @@ func (t Text) AppendTo(b []byte) []byte { return append(b, t...) }
 
 // Reader reads frames, and joins messages that were sent in pieces.
 type Reader struct {
-	r     *bufio.Reader
-	used  int    // bytes in r of the last frame
-	whole []byte // received part of a message in pieces
-	left  uint64 // bytes of it still missing
+	r            *bufio.Reader
+	lastFrameLen int    // bytes in r of the last frame
+	assembled    []byte // received part of a message in pieces
+	missing      uint64 // bytes of it still missing
 }
 
 // NewReader reads from r.
-func NewReader(r io.Reader) *Reader { return &Reader{r: bufio.NewReaderSize(r, readBuffer)} }
+func NewReader(r io.Reader) *Reader { return &Reader{r: bufio.NewReaderSize(r, readBufferSize)} }
 
 // Read returns the raw data behind the last frame.
 func (f *Reader) Read(b []byte) (int, error) {
-	if _, err := f.r.Discard(f.used); err != nil {
+	if _, err := f.r.Discard(f.lastFrameLen); err != nil {
 		return 0, err
 	}
-	f.used = 0
+	f.lastFrameLen = 0
 	return f.r.Read(b)
 }
 
 // Next returns the next message. The body is valid until the next call, or for good if kept is
 // true.
-func (f *Reader) Next() (h Header, body []byte, kept bool, err error) {
+func (f *Reader) Next() (h Header, body []byte, owned bool, err error) {
 	for {
-		h, body, err = f.frame()
-		if err != nil || h.Kind != kindPiece {
+		h, body, err = f.readFrame()
+		if err != nil || h.Kind != kindFragment {
 			return h, body, false, err
 		}
-		whole, err := f.join(h, body)
+		whole, err := f.addFragment(h, body)
 		if err != nil {
 			return h, nil, false, err
 		}
@@ -142,52 +142,52 @@ func (f *Reader) Next() (h Header, body []byte, kept bool, err error) {
 			continue
 		}
 		h, length := decodeHeader(whole)
-		if whole = whole[headerLen:]; int(length) != len(whole) || h.Kind == kindPiece {
-			return h, nil, false, errPiece
+		if whole = whole[headerLen:]; int(length) != len(whole) || h.Kind == kindFragment {
+			return h, nil, false, errBadFragment
 		}
 		return h, whole, true, nil
 	}
 }
 
-func (f *Reader) frame() (h Header, body []byte, err error) {
-	if _, err := f.r.Discard(f.used); err != nil {
+func (f *Reader) readFrame() (h Header, body []byte, err error) {
+	if _, err := f.r.Discard(f.lastFrameLen); err != nil {
 		return h, nil, err
 	}
-	f.used = 0
+	f.lastFrameLen = 0
 	b, err := f.r.Peek(headerLen)
 	if err != nil {
 		return h, nil, err
 	}
 	h, length := decodeHeader(b)
-	if length > maxBody {
+	if length > maxBodyLen {
 		return h, nil, errTooLong
 	}
 	b, err = f.r.Peek(headerLen + int(length))
 	if err != nil {
 		return h, nil, err
 	}
-	f.used = len(b)
+	f.lastFrameLen = len(b)
 	return h, b[headerLen:], nil
 }
 
-// join adds a piece, and returns the message once it is complete. It allocates memory as data
+// addFragment adds a piece, and returns the message once it is complete. It allocates memory as data
 // arrives, not by the announced length.
-func (f *Reader) join(h Header, piece []byte) ([]byte, error) {
-	size := uint64(len(piece))
+func (f *Reader) addFragment(h Header, fragment []byte) ([]byte, error) {
+	size := uint64(len(fragment))
 	switch {
-	case size == 0 || h.Call > maxMessage || f.left > 0 && f.left != h.Call+size:
-		return nil, errPiece
-	case uint64(len(f.whole))+size+h.Call < headerLen:
-		return nil, errShort
+	case size == 0 || h.Call > maxMessageLen || f.missing > 0 && f.missing != h.Call+size:
+		return nil, errBadFragment
+	case uint64(len(f.assembled))+size+h.Call < headerLen:
+		return nil, errTruncated
 	}
-	if have := len(f.whole); have+len(piece) > cap(f.whole) {
-		f.whole = slices.Grow(f.whole, min(len(piece)+int(h.Call), len(piece)+4*have))
+	if have := len(f.assembled); have+len(fragment) > cap(f.assembled) {
+		f.assembled = slices.Grow(f.assembled, min(len(fragment)+int(h.Call), len(fragment)+4*have))
 	}
-	f.whole, f.left = append(f.whole, piece...), h.Call
-	if f.left > 0 {
+	f.assembled, f.missing = append(f.assembled, fragment...), h.Call
+	if f.missing > 0 {
 		return nil, nil
 	}
-	whole := f.whole
-	f.whole = nil
+	whole := f.assembled
+	f.assembled = nil
 	return whole, nil
 }

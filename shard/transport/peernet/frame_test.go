@@ -25,9 +25,9 @@ func readAll(stream []byte) (bodies []string, err error) {
 // pieces is a message in two pieces with a short message between them.
 func pieces(message string) []byte {
 	whole := AppendFrame(nil, Header{Kind: KindAppend}, Text(message))
-	b := AppendFrame(nil, Header{Kind: kindPiece, Call: uint64(len(whole) - 5)}, Text(whole[:5]))
+	b := AppendFrame(nil, Header{Kind: kindFragment, Call: uint64(len(whole) - 5)}, Text(whole[:5]))
 	b = AppendFrame(b, Header{Kind: kindPing}, Text("short"))
-	return AppendFrame(b, Header{Kind: kindPiece}, Text(whole[5:]))
+	return AppendFrame(b, Header{Kind: kindFragment}, Text(whole[5:]))
 }
 
 func TestPiecesAreJoined(t *testing.T) {
@@ -40,17 +40,17 @@ func TestPiecesAreJoined(t *testing.T) {
 // Damaged frames end a connection with another error than a normal end.
 func TestDamagedFrames(t *testing.T) {
 	ping := Header{Kind: kindPing}.appendTo(nil, 0)
-	piece := func(left uint64, content string) []byte {
-		return AppendFrame(nil, Header{Kind: kindPiece, Call: left}, Text(content))
+	fragment := func(left uint64, content string) []byte {
+		return AppendFrame(nil, Header{Kind: kindFragment, Call: left}, Text(content))
 	}
 	tests := map[string][]byte{
-		"too long":            Header{Kind: kindPing}.appendTo(nil, maxBody+1),
-		"an empty piece":      piece(9, ""),
-		"a huge message":      piece(maxMessage+1, "x"),
-		"pieces that differ":  append(piece(90, "x"), piece(90, "x")...),
-		"a piece of a piece":  piece(0, string(Header{Kind: kindPiece}.appendTo(nil, 0))),
-		"a message cut short": piece(0, string(Header{Kind: kindPing}.appendTo(nil, 1))),
-		"less than a header":  piece(0, "x"),
+		"too long":            Header{Kind: kindPing}.appendTo(nil, maxBodyLen+1),
+		"an empty piece":      fragment(9, ""),
+		"a huge message":      fragment(maxMessageLen+1, "x"),
+		"pieces that differ":  append(fragment(90, "x"), fragment(90, "x")...),
+		"a piece of a piece":  fragment(0, string(Header{Kind: kindFragment}.appendTo(nil, 0))),
+		"a message cut short": fragment(0, string(Header{Kind: kindPing}.appendTo(nil, 1))),
+		"less than a header":  fragment(0, "x"),
 	}
 	for name, b := range tests {
 		if got, err := readAll(append(bytes.Clone(ping), b...)); len(got) != 1 || !errors.Is(err, ErrFrame) {
@@ -64,7 +64,7 @@ func TestDamagedFrames(t *testing.T) {
 func FuzzFrames(f *testing.F) {
 	f.Add(AppendFrame(nil, Header{Kind: KindAppend, Shard: 3, Call: 4}, Text("content")))
 	f.Add(pieces("content"))
-	f.Add(AppendFrame(nil, Header{Kind: kindPiece, Call: maxMessage}, Text("x")))
+	f.Add(AppendFrame(nil, Header{Kind: kindFragment, Call: maxMessageLen}, Text("x")))
 	f.Fuzz(func(t *testing.T, stream []byte) {
 		// The reader has its buffer, and a piece of 17 bytes may have room for four times as much.
 		fuzzing.InProportion(t, stream, 32, 256<<10, func() {

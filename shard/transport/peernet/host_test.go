@@ -14,7 +14,7 @@ import (
 	"stockade/raftfsm/format"
 )
 
-var testCluster = strings.Repeat("a1", clusterLen)
+var testCluster = strings.Repeat("a1", clusterIDLen)
 
 func check(t testing.TB, err error) {
 	t.Helper()

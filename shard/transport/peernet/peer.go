@@ -11,31 +11,31 @@ import (
 )
 
 const (
-	// minRedial and maxRedial limit the pause between attempts to reach a node. A restarted node
-	// may wait for its first message as long as maxRedial.
-	minRedial = 50 * time.Millisecond
-	maxRedial = 250 * time.Millisecond
+	// minRedialDelay and maxRedialDelay limit the pause between attempts to reach a node. A restarted node
+	// may wait for its first message as long as maxRedialDelay.
+	minRedialDelay = 50 * time.Millisecond
+	maxRedialDelay = 250 * time.Millisecond
 )
 
 // ErrUnreachable means that there is no connection to a node.
 var ErrUnreachable = errors.New("the node is unreachable")
 
-var errUnwanted = errors.New("the connection to the node is no longer needed")
+var errPeerRemoved = errors.New("the connection to the node is no longer needed")
 
 // Peer is a node that this process has something to ask of. A goroutine keeps a connection to it
 // until the endpoint is closed or does not retain it. All methods are safe for concurrent use.
 type Peer struct {
-	life    context.Context
-	end     context.CancelFunc
-	name    string
-	smaller bool // its name is smaller than this node's
-	made    time.Time
-	tried   chan struct{} // closed after the first attempt to reach it
+	ctx            context.Context
+	cancel         context.CancelFunc
+	name           string
+	hasSmallerName bool // its name is smaller than this node's
+	createdAt      time.Time
+	firstDialDone  chan struct{} // closed after the first attempt to reach it
 
-	mu      sync.Mutex
-	dialled *Conn     // newest one dialed by this process; may be nil or closed
-	came    *Conn     // newest one dialed by the peer
-	refused time.Time // see refusedSince
+	mu         sync.Mutex
+	outbound   *Conn     // newest one dialed by this process; may be nil or closed
+	inbound    *Conn     // newest one dialed by the peer
+	rejectedAt time.Time // see rejectedAsDuplicateSince
 }
 
 // Peer returns the node with a name, and starts to connect at the first call.
@@ -46,19 +46,19 @@ func (e *Endpoint) Peer(name string) *Peer {
 	if p != nil {
 		return p
 	}
-	p = &Peer{name: name, smaller: name < e.cfg.Self, made: time.Now(), tried: make(chan struct{})}
-	p.life, p.end = context.WithCancel(e.life)
+	p = &Peer{name: name, hasSmallerName: name < e.cfg.Self, createdAt: time.Now(), firstDialDone: make(chan struct{})}
+	p.ctx, p.cancel = context.WithCancel(e.ctx)
 	if e.closed {
-		close(p.tried)
+		close(p.firstDialDone)
 		return p
 	}
 	e.peers[name] = p
 	for c := range e.conns {
 		if c.peer == name {
-			p.came = c // the peer dialed first
+			p.inbound = c // the peer dialed first
 		}
 	}
-	e.done.Go(func() { e.keep(p) })
+	e.done.Go(func() { e.maintainConn(p) })
 	return p
 }
 
@@ -72,7 +72,7 @@ func (e *Endpoint) Retain(wanted func(name string) bool) {
 			continue
 		}
 		delete(e.peers, name)
-		p.end()
+		p.cancel()
 		for c := range e.conns {
 			if c.peer == name {
 				gone = append(gone, c)
@@ -81,7 +81,7 @@ func (e *Endpoint) Retain(wanted func(name string) bool) {
 	}
 	e.mu.Unlock()
 	for _, c := range gone {
-		c.fail(errUnwanted)
+		c.closeWithError(errPeerRemoved)
 	}
 }
 
@@ -89,7 +89,7 @@ func (e *Endpoint) Retain(wanted func(name string) bool) {
 // ended, it waits for that or for ctx.
 func (p *Peer) Conn(ctx context.Context) (*Conn, error) {
 	select {
-	case <-p.tried:
+	case <-p.firstDialDone:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -99,84 +99,84 @@ func (p *Peer) Conn(ctx context.Context) (*Conn, error) {
 	return nil, ErrUnreachable
 }
 
-// keep keeps a connection to a node until its life ends.
-func (e *Endpoint) keep(p *Peer) {
-	defer p.end()
-	pause := minRedial
-	for first := true; p.life.Err() == nil; first = false {
+// maintainConn keeps a connection to a node until its life ends.
+func (e *Endpoint) maintainConn(p *Peer) {
+	defer p.cancel()
+	pause := minRedialDelay
+	for first := true; p.ctx.Err() == nil; first = false {
 		c, err := p.Current(), error(nil)
 		if c == nil {
-			c, err = e.reach(p)
+			c, err = e.connect(p)
 		}
 		if first {
-			close(p.tried)
+			close(p.firstDialDone)
 		}
-		if err == nil && p.life.Err() != nil { // it came too late for Retain
-			c.fail(errUnwanted)
+		if err == nil && p.ctx.Err() != nil { // it came too late for Retain
+			c.closeWithError(errPeerRemoved)
 		}
 		if err == nil {
-			p.noteRefused(false) // also when the node has dialed
-			e.note("opened")
+			p.setRejectedAsDuplicate(false) // also when the node has dialed
+			e.countEvent("opened")
 			e.cfg.Log.Info("connected to node", "peer", p.name, "dialled", c.dialled)
-			<-c.life.Done()
-			pause = minRedial
-			if p.life.Err() == nil {
-				e.note("broken")
-				e.cfg.Log.Info("lost connection to node", "peer", p.name, "error", c.why())
+			<-c.ctx.Done()
+			pause = minRedialDelay
+			if p.ctx.Err() == nil {
+				e.countEvent("broken")
+				e.cfg.Log.Info("lost connection to node", "peer", p.name, "error", c.closeErr())
 			}
 		} else {
-			e.note("failed")
+			e.countEvent("failed")
 			e.cfg.Log.Debug("cannot connect to node", "peer", p.name, "error", err)
 		}
-		sleep.For(p.life, pause/2+rand.N(pause))
-		pause = min(2*pause, maxRedial)
+		sleep.For(p.ctx, pause/2+rand.N(pause))
+		pause = min(2*pause, maxRedialDelay)
 	}
 }
 
-// reach opens a connection to a node.
-func (e *Endpoint) reach(p *Peer) (*Conn, error) {
-	nc, process, err := e.dial(p.life, p.name, forFrames, 0)
-	p.noteRefused(errors.Is(err, ErrTwin))
+// connect opens a connection to a node.
+func (e *Endpoint) connect(p *Peer) (*Conn, error) {
+	nc, processID, err := e.dial(p.ctx, p.name, purposeFrames, 0)
+	p.setRejectedAsDuplicate(errors.Is(err, ErrTwin))
 	if err != nil {
 		return nil, err
 	}
-	if e.refuseTwin(nc, p.name, process) {
+	if e.rejectDuplicate(nc, p.name, processID) {
 		_ = nc.Close()
 		return nil, ErrTwin
 	}
-	c := newConn(nc, p.name, true, &e.handle)
-	c.process = process
-	return c, e.run(c)
+	c := newConn(nc, p.name, true, &e.handlers)
+	c.processID = processID
+	return c, e.serveConn(c)
 }
 
-// noteRefused notes whether the node keeps to another process that is the same node as this one.
-func (p *Peer) noteRefused(refused bool) {
+// setRejectedAsDuplicate notes whether the node keeps to another process that is the same node as this one.
+func (p *Peer) setRejectedAsDuplicate(rejected bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !refused {
-		p.refused = time.Time{}
-	} else if p.refused.IsZero() {
-		p.refused = time.Now()
+	if !rejected {
+		p.rejectedAt = time.Time{}
+	} else if p.rejectedAt.IsZero() {
+		p.rejectedAt = time.Now()
 	}
 }
 
-// refusedSince is since when the node has kept to another process; zero: it does not.
-func (p *Peer) refusedSince() time.Time {
+// rejectedAsDuplicateSince is since when the node has kept to another process; zero: it does not.
+func (p *Peer) rejectedAsDuplicateSince() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.refused
+	return p.rejectedAt
 }
 
 // Current is the connection that both sides use for their requests; nil if there is none.
 func (p *Peer) Current() *Conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	first, second := p.dialled, p.came
-	if p.smaller {
+	first, second := p.outbound, p.inbound
+	if p.hasSmallerName {
 		first, second = second, first
 	}
 	for _, c := range [...]*Conn{first, second} {
-		if c != nil && c.why() == nil {
+		if c != nil && c.closeErr() == nil {
 			return c
 		}
 	}
@@ -190,24 +190,24 @@ func (p *Peer) Down() time.Time {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	since := p.made
-	for _, c := range [...]*Conn{p.dialled, p.came} {
-		if c != nil && c.end().After(since) {
-			since = c.end()
+	since := p.createdAt
+	for _, c := range [...]*Conn{p.outbound, p.inbound} {
+		if c != nil && c.closedAt().After(since) {
+			since = c.closedAt()
 		}
 	}
 	return since
 }
 
-// use starts using a connection. It returns the one that it replaces, which the same side had
+// setConn starts using a connection. It returns the one that it replaces, which the same side had
 // dialed and must have lost; or nil.
-func (p *Peer) use(c *Conn) (old *Conn) {
+func (p *Peer) setConn(c *Conn) (old *Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if c.dialled {
-		old, p.dialled = p.dialled, c
+		old, p.outbound = p.outbound, c
 	} else {
-		old, p.came = p.came, c
+		old, p.inbound = p.inbound, c
 	}
 	return old
 }

@@ -8,15 +8,15 @@ import (
 	"stockade/internal/certs"
 )
 
-// maxAsking bounds the connections for HTTP requests. A node keeps a few to each other one.
-const maxAsking = 2048
+// maxHTTPConns bounds the connections for HTTP requests. A node keeps a few to each other one.
+const maxHTTPConns = 2048
 
 // connSet keeps the open connections of a port, so that all can be closed at once.
 type connSet struct {
-	mu     sync.Mutex
-	open   map[*trackedConn]struct{}
-	asking map[*trackedConn]struct{} // those for HTTP requests, see ask
-	closed bool
+	mu        sync.Mutex
+	open      map[*trackedConn]struct{}
+	httpConns map[*trackedConn]struct{} // those for HTTP requests, see ask
+	closed    bool
 }
 
 // trackedConn leaves its set when it is closed.
@@ -42,21 +42,21 @@ func (s *connSet) add(c net.Conn) *trackedConn {
 	return t
 }
 
-// ask notes that a connection is for HTTP requests. When there are too many, any of the others is closed, so that
+// markHTTP notes that a connection is for HTTP requests. When there are too many, any of the others is closed, so that
 // a stranger with many connections can't shut the cluster's nodes out for long.
-func (s *connSet) ask(c *trackedConn) (crowded bool) {
+func (s *connSet) markHTTP(c *trackedConn) (evicted bool) {
 	var other *trackedConn
 	s.mu.Lock()
-	if s.asking == nil {
-		s.asking = make(map[*trackedConn]struct{})
+	if s.httpConns == nil {
+		s.httpConns = make(map[*trackedConn]struct{})
 	}
-	if len(s.asking) == maxAsking {
-		for other = range s.asking {
+	if len(s.httpConns) == maxHTTPConns {
+		for other = range s.httpConns {
 			break
 		}
-		delete(s.asking, other)
+		delete(s.httpConns, other)
 	}
-	s.asking[c] = struct{}{}
+	s.httpConns[c] = struct{}{}
 	s.mu.Unlock()
 	if other != nil {
 		_ = other.Close()
@@ -68,7 +68,7 @@ func (s *connSet) ask(c *trackedConn) (crowded bool) {
 func (c *trackedConn) Close() error {
 	c.set.mu.Lock()
 	delete(c.set.open, c)
-	delete(c.set.asking, c)
+	delete(c.set.httpConns, c)
 	c.set.mu.Unlock()
 	return c.Conn.Close()
 }
@@ -91,18 +91,18 @@ func (s *connSet) closeAll() {
 	}
 }
 
-// requestConn is a connection for HTTP requests.
-type requestConn struct {
+// httpConn is a connection for HTTP requests.
+type httpConn struct {
 	*trackedConn
-	refused func(from net.Addr, answer string) // told of requests that no node sends
+	onRejected func(from net.Addr, answer string) // told of requests that no node sends
 }
 
 // Write implements net.Conn. The server answers what it can't read by itself, so only this sees all answers.
-func (c *requestConn) Write(b []byte) (int, error) {
+func (c *httpConn) Write(b []byte) (int, error) {
 	const status = len("HTTP/1.1 ")
 	if len(b) > status && bytes.HasPrefix(b, []byte("HTTP/1.")) && b[status] == '4' {
 		line, _, _ := bytes.Cut(b[status:], []byte("\r\n"))
-		c.refused(c.RemoteAddr(), string(line))
+		c.onRejected(c.RemoteAddr(), string(line))
 	}
 	return c.trackedConn.Write(b)
 }

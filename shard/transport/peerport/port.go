@@ -42,24 +42,24 @@ type Config struct {
 // Port accepts until it is closed; each connection has a goroutine until its handshake is over.
 // Methods may be called from any goroutine.
 type Port struct {
-	cfg      Config
-	listener net.Listener
-	requests *connQueue
-	strange  *rejectlog.Log
-	refused  *prometheus.CounterVec // by why
+	cfg        Config
+	listener   net.Listener
+	httpQueue  *connQueue
+	rejectLog  *rejectlog.Log
+	rejections *prometheus.CounterVec // by why
 
-	joined  atomic.Pointer[joined] // nil until the cluster has formed
-	conns   connSet
-	slots   chan struct{} // one for each handshake under way
-	done    sync.WaitGroup
-	closed  atomic.Bool
-	closing sync.Once
+	membership     atomic.Pointer[membership] // nil until the cluster has formed
+	conns          connSet
+	handshakeSlots chan struct{} // one for each handshake under way
+	done           sync.WaitGroup
+	closed         atomic.Bool
+	closeOnce      sync.Once
 }
 
-// joined is the port's part in a cluster.
-type joined struct {
-	cluster string
-	streams *peernet.Endpoint
+// membership is the port's part in a cluster.
+type membership struct {
+	cluster  string
+	endpoint *peernet.Endpoint
 }
 
 // Open opens the port, and starts to accept.
@@ -69,34 +69,34 @@ func Open(cfg Config) (*Port, error) {
 		return nil, fmt.Errorf("open the peer port: %w", err)
 	}
 	p := &Port{
-		cfg: cfg, listener: l, requests: newConnQueue(l.Addr()), strange: rejectlog.NewLog(cfg.Log), slots: make(chan struct{}, maxHandshakes),
-		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
+		cfg: cfg, listener: l, httpQueue: newConnQueue(l.Addr()), rejectLog: rejectlog.NewLog(cfg.Log), handshakeSlots: make(chan struct{}, maxHandshakes),
+		rejections: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_peer_refused_total",
 			Help: "Connections and requests rejected on the peer port. Values of `why`: `silent` (the client sent nothing), `unknown` (unknown protocol), `greeting` (meant for another node or cluster), `busy` (too many connections) and `request` (invalid request).",
 		}, []string{"why"}),
 	}
 	if cfg.Metrics != nil {
-		cfg.Metrics.MustRegister(p.refused)
+		cfg.Metrics.MustRegister(p.rejections)
 	}
 	p.done.Go(p.run)
 	return p, nil
 }
 
 // Requests gives the connections for HTTP requests, which are formation.Callers.
-func (p *Port) Requests() net.Listener { return p.requests }
+func (p *Port) Requests() net.Listener { return p.httpQueue }
 
 // Admit starts to let other nodes' streams in. It is called once, when it is known which
 // cluster this is.
-func (p *Port) Admit(cluster string, streams *peernet.Endpoint) {
-	p.joined.Store(&joined{cluster, streams})
+func (p *Port) Admit(cluster string, endpoint *peernet.Endpoint) {
+	p.membership.Store(&membership{cluster, endpoint})
 	if p.closed.Load() { // meanwhile
-		streams.Close()
+		endpoint.Close()
 	}
 }
 
 // Cluster is the id of the cluster; empty until it has formed.
 func (p *Port) Cluster() string {
-	if j := p.joined.Load(); j != nil {
+	if j := p.membership.Load(); j != nil {
 		return j.cluster
 	}
 	return ""
@@ -120,30 +120,30 @@ func (p *Port) run() {
 			continue
 		}
 		pause = time.Millisecond
-		p.begin(p.conns.add(c))
+		p.startHandshake(p.conns.add(c))
 	}
 }
 
-// begin starts the handshake if there is a slot.
-func (p *Port) begin(c *trackedConn) {
+// startHandshake starts the handshake if there is a slot.
+func (p *Port) startHandshake(c *trackedConn) {
 	select {
-	case p.slots <- struct{}{}:
+	case p.handshakeSlots <- struct{}{}:
 	default:
-		p.refused.WithLabelValues("busy").Inc()
+		p.rejections.WithLabelValues("busy").Inc()
 		_ = c.Close()
 		return
 	}
 	p.done.Go(func() {
-		defer func() { <-p.slots }()
+		defer func() { <-p.handshakeSlots }()
 		if why := p.route(c); why != "" {
-			p.refused.WithLabelValues(why).Inc()
+			p.rejections.WithLabelValues(why).Inc()
 			_ = c.Close()
 		}
 	})
 }
 
 // route reads what the connection is and hands it over; else it says why not.
-func (p *Port) route(c *trackedConn) (refused string) {
+func (p *Port) route(c *trackedConn) (rejectReason string) {
 	_ = c.SetDeadline(time.Now().Add(peernet.HandshakeTimeout))
 	var magic [len(peernet.Magic)]byte
 	if _, err := io.ReadFull(c, magic[:]); err != nil {
@@ -151,39 +151,39 @@ func (p *Port) route(c *trackedConn) (refused string) {
 	}
 	switch string(magic[:]) {
 	case peerhttp.Magic:
-		p.routeRequests(c)
+		p.routeHTTP(c)
 		return ""
 	case peernet.Magic:
-		return p.routeStream(c)
+		return p.routePeernet(c)
 	}
-	p.strange.Refused("peer", c.RemoteAddr(), fmt.Errorf("unknown protocol (first bytes: %q)", magic))
+	p.rejectLog.Refused("peer", c.RemoteAddr(), fmt.Errorf("unknown protocol (first bytes: %q)", magic))
 	return "unknown"
 }
 
-// routeRequests hands a connection for HTTP requests over.
-func (p *Port) routeRequests(c *trackedConn) {
+// routeHTTP hands a connection for HTTP requests over.
+func (p *Port) routeHTTP(c *trackedConn) {
 	_ = c.SetDeadline(time.Time{})
-	if p.conns.ask(c) {
-		p.refused.WithLabelValues("busy").Inc()
+	if p.conns.markHTTP(c) {
+		p.rejections.WithLabelValues("busy").Inc()
 	}
-	p.requests.push(&requestConn{c, func(from net.Addr, answer string) {
-		p.refused.WithLabelValues("request").Inc()
-		p.strange.Refused("peer", from, fmt.Errorf("invalid peer request (returned status %q)", answer))
+	p.httpQueue.push(&httpConn{c, func(from net.Addr, status string) {
+		p.rejections.WithLabelValues("request").Inc()
+		p.rejectLog.Refused("peer", from, fmt.Errorf("invalid peer request (returned status %q)", status))
 	}})
 }
 
-// routeStream hands a stream over. Before the cluster has formed there is nobody to take it.
-func (p *Port) routeStream(c *trackedConn) (refused string) {
-	j := p.joined.Load()
+// routePeernet hands a stream over. Before the cluster has formed there is nobody to take it.
+func (p *Port) routePeernet(c *trackedConn) (rejectReason string) {
+	j := p.membership.Load()
 	if j == nil {
 		return "greeting"
 	}
-	err := j.streams.Accept(c)
+	err := j.endpoint.Accept(c)
 	switch {
 	case err == nil:
 		return ""
 	case errors.Is(err, peernet.ErrRefused):
-		p.strange.Refused("peer", c.RemoteAddr(), err)
+		p.rejectLog.Refused("peer", c.RemoteAddr(), err)
 		return "greeting"
 	}
 	return "silent"
@@ -204,13 +204,13 @@ func (p *Port) Dial(ctx context.Context, node, addr string) (net.Conn, error) {
 // Close ends the port and every connection that came or went through it. It returns when that is
 // done, whoever was first to call it.
 func (p *Port) Close() {
-	p.closing.Do(func() {
+	p.closeOnce.Do(func() {
 		p.closed.Store(true)
 		_ = p.listener.Close()
-		_ = p.requests.Close()
+		_ = p.httpQueue.Close()
 		p.conns.closeAll()
-		if j := p.joined.Load(); j != nil {
-			j.streams.Close()
+		if j := p.membership.Load(); j != nil {
+			j.endpoint.Close()
 		}
 		p.done.Wait()
 	})

@@ -48,7 +48,7 @@ func refusals(t *testing.T, p *Port, why string) (n float64) {
 	t.Helper()
 	synctest.Wait() // a stranger is closed before it is counted
 	r := prometheus.NewRegistry()
-	r.MustRegister(p.refused)
+	r.MustRegister(p.rejections)
 	families, err := r.Gather()
 	check(t, err)
 	for _, f := range families {
@@ -146,14 +146,14 @@ func TestRequestsAreBounded(t *testing.T) {
 		p := openTestPort(t, n, "b")
 		defer p.Close()
 		var newest net.Conn
-		for range maxAsking + 10 {
+		for range maxHTTPConns + 10 {
 			dialTo(t, n, "b", []byte(peerhttp.Magic))
 			var err error
-			newest, err = p.requests.Accept()
+			newest, err = p.httpQueue.Accept()
 			check(t, err)
 		}
 		open := len(p.conns.open)
-		if _, served := p.conns.open[newest.(*requestConn).trackedConn]; open != maxAsking || !served || refusals(t, p, "busy") != 10 {
+		if _, served := p.conns.open[newest.(*httpConn).trackedConn]; open != maxHTTPConns || !served || refusals(t, p, "busy") != 10 {
 			t.Errorf("%d are open, the newest: %v; %v refused", open, served, refusals(t, p, "busy"))
 		}
 	})
@@ -169,7 +169,7 @@ func TestRequestsOfNoNode(t *testing.T) {
 		peerhttp.Handle(mux, "/known", func(context.Context, int) (int, error) { return 1, nil })
 		server := peerhttp.NewServer(mux, quiet)
 		defer server.Close()
-		go server.Serve(p.requests) //nolint:errcheck // it ends with the port
+		go server.Serve(p.httpQueue) //nolint:errcheck // it ends with the port
 		const rest = " HTTP/1.1\r\nHost: b\r\nConnection: close\r\nContent-Length: 1\r\n\r\n"
 		for i, sent := range []string{"garbage\r\n\r\n", "POST /unknown" + rest + "1", "GET /known" + rest + "1", "POST /known" + rest + "{", "POST /known" + rest + "1"} {
 			c := dialTo(t, n, "b", []byte(peerhttp.Magic))
@@ -191,7 +191,7 @@ func TestRequestsAreRouted(t *testing.T) {
 		const preface = "POST /status HTTP/1.1\r\n\r\n"
 		out := dialTo(t, n, "b", []byte(peerhttp.Magic))
 		go func() { _, _ = out.Write([]byte(preface)) }()
-		in, err := p.requests.Accept()
+		in, err := p.httpQueue.Accept()
 		check(t, err)
 		got := make([]byte, len(preface))
 		if _, err := io.ReadFull(in, got); err != nil || string(got) != preface {

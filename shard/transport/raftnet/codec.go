@@ -11,8 +11,8 @@ import (
 )
 
 var (
-	errShort = fmt.Errorf("%w: truncated", peernet.ErrFrame)
-	errRest  = fmt.Errorf("%w: trailing data", peernet.ErrFrame)
+	errTruncated    = fmt.Errorf("%w: truncated", peernet.ErrFrame)
+	errTrailingData = fmt.Errorf("%w: trailing data", peernet.ErrFrame)
 )
 
 // The bodies of Raft's messages. A request has no raft.RPCHeader, since the receiver knows
@@ -28,7 +28,7 @@ const (
 	appendHeaderLen = 32
 	entryHeaderLen  = 25
 	voteLen         = 25
-	answerLen       = 17
+	responseLen     = 17
 )
 
 // Flags of votes and answers.
@@ -49,9 +49,9 @@ func (r *appendRequest) Size() int {
 }
 
 func (r *appendRequest) AppendTo(b []byte) []byte {
-	b = appendNumbers(b, r.Term, r.PrevLogEntry, r.PrevLogTerm, r.LeaderCommitIndex)
+	b = appendUint64s(b, r.Term, r.PrevLogEntry, r.PrevLogTerm, r.LeaderCommitIndex)
 	for _, l := range r.Entries {
-		b = appendNumbers(b, l.Index, l.Term)
+		b = appendUint64s(b, l.Index, l.Term)
 		b = append(b, byte(l.Type))
 		b = binary.LittleEndian.AppendUint32(b, uint32(len(l.Data)))
 		b = binary.LittleEndian.AppendUint32(b, uint32(len(l.Extensions)))
@@ -64,55 +64,55 @@ func (r *appendRequest) AppendTo(b []byte) []byte {
 // alive.
 func (r *appendRequest) isHeartbeat() bool { return r.PrevLogEntry == 0 && len(r.Entries) == 0 }
 
-func appendNumbers(b []byte, numbers ...uint64) []byte {
+func appendUint64s(b []byte, numbers ...uint64) []byte {
 	for _, n := range numbers {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
 	return b
 }
 
-// vote is a request for a vote or a pre-vote.
-type vote struct {
+// voteRequest is a request for a vote or a pre-vote.
+type voteRequest struct {
 	term, lastIndex, lastTerm uint64
 	flags                     byte
 }
 
-func (v vote) Size() int { return voteLen }
-func (v vote) AppendTo(b []byte) []byte {
-	return append(appendNumbers(b, v.term, v.lastIndex, v.lastTerm), v.flags)
+func (v voteRequest) Size() int { return voteLen }
+func (v voteRequest) AppendTo(b []byte) []byte {
+	return append(appendUint64s(b, v.term, v.lastIndex, v.lastTerm), v.flags)
 }
 
-type answer struct {
+type response struct {
 	term, lastIndex uint64
 	flags           byte
 }
 
-func (a answer) Size() int { return answerLen }
-func (a answer) AppendTo(b []byte) []byte {
-	return append(appendNumbers(b, a.term, a.lastIndex), a.flags)
+func (a response) Size() int { return responseLen }
+func (a response) AppendTo(b []byte) []byte {
+	return append(appendUint64s(b, a.term, a.lastIndex), a.flags)
 }
 
-// flag returns f if set is true, else 0.
-func flag(set bool, f byte) byte {
+// flagIf returns f if set is true, else 0.
+func flagIf(set bool, f byte) byte {
 	if set {
 		return f
 	}
 	return 0
 }
 
-// toAnswer converts Raft's response.
-func toAnswer(response any) answer {
-	switch r := response.(type) {
+// toResponse converts Raft's response.
+func toResponse(raftResponse any) response {
+	switch r := raftResponse.(type) {
 	case *raft.AppendEntriesResponse:
-		return answer{r.Term, r.LastLog, flag(r.Success, flagYes) | flag(r.NoRetryBackoff, flagNoBackoff)}
+		return response{r.Term, r.LastLog, flagIf(r.Success, flagYes) | flagIf(r.NoRetryBackoff, flagNoBackoff)}
 	case *raft.RequestVoteResponse:
-		return answer{r.Term, 0, flag(r.Granted, flagYes)}
+		return response{r.Term, 0, flagIf(r.Granted, flagYes)}
 	case *raft.RequestPreVoteResponse:
-		return answer{r.Term, 0, flag(r.Granted, flagYes)}
+		return response{r.Term, 0, flagIf(r.Granted, flagYes)}
 	case *raft.InstallSnapshotResponse:
-		return answer{r.Term, 0, flag(r.Success, flagYes)}
+		return response{r.Term, 0, flagIf(r.Success, flagYes)}
 	}
-	return answer{} // a leadership transfer has an empty answer
+	return response{} // a leadership transfer has an empty answer
 }
 
 // decoder decodes a message. After an error it returns zeros.
@@ -123,7 +123,7 @@ type decoder struct {
 
 func (d *decoder) bytes(n int) []byte {
 	if n > len(d.b) {
-		d.b, d.err = nil, errShort
+		d.b, d.err = nil, errTruncated
 		return nil
 	}
 	v := d.b[:n:n]
@@ -152,18 +152,18 @@ func (d *decoder) u8() byte {
 	return 0
 }
 
-// end returns the first error, also if bytes are left over.
-func (d *decoder) end() error {
+// finish returns the first error, also if bytes are left over.
+func (d *decoder) finish() error {
 	if d.err == nil && len(d.b) > 0 {
-		return errRest
+		return errTrailingData
 	}
 	return d.err
 }
 
-func decodeAnswer(b []byte) (answer, error) {
+func decodeResponse(b []byte) (response, error) {
 	d := decoder{b: b}
-	a := answer{term: d.u64(), lastIndex: d.u64(), flags: d.u8()}
-	return a, d.end()
+	a := response{term: d.u64(), lastIndex: d.u64(), flags: d.u8()}
+	return a, d.finish()
 }
 
 // decodeRequest decodes a request from a node, except for snapshots. The result points into
@@ -177,21 +177,21 @@ func decodeRequest(k peernet.Kind, body []byte, from raft.RPCHeader) (any, error
 			Term:      d.u64(), PrevLogEntry: d.u64(), PrevLogTerm: d.u64(), LeaderCommitIndex: d.u64(),
 		}
 		r.Entries = d.entries()
-		return r, d.end()
+		return r, d.finish()
 	case peernet.KindVote:
 		r := &raft.RequestVoteRequest{
 			RPCHeader: from, Term: d.u64(), LastLogIndex: d.u64(), LastLogTerm: d.u64(),
 		}
 		r.LeadershipTransfer = d.u8()&flagYes != 0
-		return r, d.end()
+		return r, d.finish()
 	case peernet.KindPreVote:
 		r := &raft.RequestPreVoteRequest{RPCHeader: from, Term: d.u64(), LastLogIndex: d.u64(), LastLogTerm: d.u64()}
 		d.u8()
-		return r, d.end()
+		return r, d.finish()
 	case peernet.KindTakeOver:
-		return &raft.TimeoutNowRequest{RPCHeader: from}, d.end()
+		return &raft.TimeoutNowRequest{RPCHeader: from}, d.finish()
 	}
-	return nil, errRest
+	return nil, errTrailingData
 }
 
 // entries decodes the remaining entries. It counts them first, to allocate them together.

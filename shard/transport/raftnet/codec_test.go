@@ -32,8 +32,8 @@ var samples = []struct {
 			},
 		},
 	},
-	{peernet.KindVote, vote{7, 8, 9, flagYes}, &raft.RequestVoteRequest{RPCHeader: fromB, Term: 7, LastLogIndex: 8, LastLogTerm: 9, LeadershipTransfer: true}},
-	{peernet.KindPreVote, vote{7, 8, 9, 0}, &raft.RequestPreVoteRequest{RPCHeader: fromB, Term: 7, LastLogIndex: 8, LastLogTerm: 9}},
+	{peernet.KindVote, voteRequest{7, 8, 9, flagYes}, &raft.RequestVoteRequest{RPCHeader: fromB, Term: 7, LastLogIndex: 8, LastLogTerm: 9, LeadershipTransfer: true}},
+	{peernet.KindPreVote, voteRequest{7, 8, 9, 0}, &raft.RequestPreVoteRequest{RPCHeader: fromB, Term: 7, LastLogIndex: 8, LastLogTerm: 9}},
 	{peernet.KindTakeOver, peernet.Text(""), &raft.TimeoutNowRequest{RPCHeader: fromB}},
 }
 
@@ -56,8 +56,8 @@ func TestRequestsArriveAsTheyWere(t *testing.T) {
 }
 
 func TestAnswersArriveAsTheyWere(t *testing.T) {
-	for _, a := range []answer{{}, {1, 2, flagYes}, {1 << 60, 1 << 50, flagYes | flagNoBackoff}} {
-		if got, err := decodeAnswer(a.AppendTo(nil)); err != nil || got != a {
+	for _, a := range []response{{}, {1, 2, flagYes}, {1 << 60, 1 << 50, flagYes | flagNoBackoff}} {
+		if got, err := decodeResponse(a.AppendTo(nil)); err != nil || got != a {
 			t.Errorf("%+v became %+v: %v", a, got, err)
 		}
 	}
@@ -69,7 +69,7 @@ func FuzzRequests(f *testing.F) {
 	for _, s := range samples {
 		f.Add(byte(s.kind), s.message.AppendTo(nil))
 	}
-	f.Add(byte(peernet.KindAnswer), answer{1, 2, 3}.AppendTo(nil))
+	f.Add(byte(peernet.KindAnswer), response{1, 2, 3}.AppendTo(nil))
 	f.Add(byte(peernet.KindInstall), installRequest{&raft.InstallSnapshotRequest{Term: 1, Size: 10, Configuration: []byte("c")}}.AppendTo(nil))
 	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
 		var command any
@@ -78,7 +78,7 @@ func FuzzRequests(f *testing.F) {
 		fuzzing.InProportion(t, body, 32, 4<<10, func() {
 			switch k := peernet.Kind(kind); k {
 			case peernet.KindAnswer:
-				command, err = decodeAnswer(body)
+				command, err = decodeResponse(body)
 			case peernet.KindInstall:
 				command, err = decodeInstall(body, fromB)
 			default:
@@ -90,7 +90,7 @@ func FuzzRequests(f *testing.F) {
 		}
 		var again []byte
 		switch c := command.(type) {
-		case answer:
+		case response:
 			again = c.AppendTo(nil)
 		case *raft.AppendEntriesRequest:
 			again = (*appendRequest)(c).AppendTo(nil)

@@ -57,27 +57,27 @@ func (n *Net) transport(shard uint16) *Transport {
 	return n.shards[shard].Load()
 }
 
-// maxQueue limits the requests waiting for a shard's Raft. Each leader sends at most three at a time
+// maxQueuedRequests limits the requests waiting for a shard's Raft. Each leader sends at most three at a time
 // (a heartbeat, entries and a commit notice), and each candidate one.
-const maxQueue = 32
+const maxQueuedRequests = 32
 
-// Sending entries without a connection fails as soon as there is one again, which is looked for every reconnectPoll,
-// or after reconnectPatience.
+// Sending entries without a connection fails as soon as there is one again, which is looked for every reconnectPollInterval,
+// or after reconnectTimeout.
 const (
-	reconnectPatience = 10 * time.Second
-	reconnectPoll     = 50 * time.Millisecond
+	reconnectTimeout      = 10 * time.Second
+	reconnectPollInterval = 50 * time.Millisecond
 )
 
 var (
-	errBusy    = errors.New("the replica has too many pending requests")
-	errNoShard = errors.New("the shard has no open replica")
-	errNoNode  = errors.New("only nodes can participate in Raft")
+	errQueueFull = errors.New("the replica has too many pending requests")
+	errNoReplica = errors.New("the shard has no open replica")
+	errNotANode  = errors.New("only nodes can participate in Raft")
 )
 
 // serve queues a request.
 func (n *Net) serve(r peernet.Request) error {
 	if r.From.Peer() == "" {
-		return errNoNode
+		return errNotANode
 	}
 	body := r.Body
 	if len(body) > appendHeaderLen { // entries point into the body
@@ -90,9 +90,9 @@ func (n *Net) serve(r peernet.Request) error {
 	t := n.transport(r.Shard)
 	switch {
 	case t == nil:
-		r.From.Refuse(r.Call, errNoShard)
-	case !t.offer(request{command: command, from: r.From, call: r.Call}):
-		r.From.Refuse(r.Call, errBusy)
+		r.From.Refuse(r.Call, errNoReplica)
+	case !t.tryEnqueue(incomingRequest{command: command, from: r.From, call: r.Call}):
+		r.From.Refuse(r.Call, errQueueFull)
 	}
 	return nil
 }
@@ -107,23 +107,23 @@ func rpcHeader(id raft.ServerID) raft.RPCHeader {
 // It has no pipeline, which can block a follower silently (hashicorp/raft issue 612) and gains
 // nothing with large batches.
 type Transport struct {
-	net     *Net
-	shard   uint16
-	out     chan raft.RPC
-	gate    Gate
-	queue   chan request
-	rpc     raft.RPC              // that Raft is handling
-	answers chan raft.RPCResponse // to it
-	life    context.Context       // ends with Close, or with the endpoint
-	end     context.CancelFunc
+	net       *Net
+	shard     uint16
+	consumer  chan raft.RPC
+	filter    Gate
+	queue     chan incomingRequest
+	rpc       raft.RPC              // that Raft is handling
+	responses chan raft.RPCResponse // to it
+	ctx       context.Context       // ends with Close, or with the endpoint
+	cancel    context.CancelFunc
 }
 
-// request is an incoming request.
-type request struct {
-	command any
-	from    *peernet.Conn
-	call    uint64
-	install *install // nil for other requests
+// incomingRequest is an incoming request.
+type incomingRequest struct {
+	command  any
+	from     *peernet.Conn
+	call     uint64
+	snapshot *incomingSnapshot // nil for other requests
 }
 
 // Gate can hold back requests of other nodes from Raft.
@@ -141,22 +141,22 @@ type Gate interface {
 // nil.
 func (n *Net) Transport(shard uint16, out chan raft.RPC, g Gate) *Transport {
 	t := &Transport{
-		net: n, shard: shard, out: out, gate: g,
-		queue: make(chan request, maxQueue), answers: make(chan raft.RPCResponse, 1),
+		net: n, shard: shard, consumer: out, filter: g,
+		queue: make(chan incomingRequest, maxQueuedRequests), responses: make(chan raft.RPCResponse, 1),
 	}
-	t.life, t.end = context.WithCancel(n.endpoint.Context())
+	t.ctx, t.cancel = context.WithCancel(n.endpoint.Context())
 	return t
 }
 
 // Close implements raft.WithClose. It cancels Raft's own requests, for which its shutdown would
 // wait.
 func (t *Transport) Close() error {
-	t.end()
+	t.cancel()
 	return nil
 }
 
-// offer queues a request, unless the queue is full.
-func (t *Transport) offer(r request) bool {
+// tryEnqueue queues a request, unless the queue is full.
+func (t *Transport) tryEnqueue(r incomingRequest) bool {
 	select {
 	case t.queue <- r:
 		return true
@@ -170,69 +170,69 @@ func (t *Transport) offer(r request) bool {
 func (t *Transport) Run() {
 	at := &t.net.shards[t.shard]
 	at.Store(t)
-	for t.life.Err() == nil {
+	for t.ctx.Err() == nil {
 		select {
 		case r := <-t.queue:
 			t.handle(r)
-		case <-t.life.Done():
+		case <-t.ctx.Done():
 		}
 	}
 	at.CompareAndSwap(t, nil)
 	for len(t.queue) > 0 {
-		t.respond(<-t.queue, raft.RPCResponse{Error: errNoShard})
+		t.respond(<-t.queue, raft.RPCResponse{Error: errNoReplica})
 	}
 }
 
 // handle lets Raft answer a request.
-func (t *Transport) handle(r request) {
-	t.rpc = raft.RPC{Command: r.command, RespChan: t.answers}
-	if r.install != nil {
-		t.rpc.Reader, t.rpc.RespChan = r.install, r.install.answer
+func (t *Transport) handle(r incomingRequest) {
+	t.rpc = raft.RPC{Command: r.command, RespChan: t.responses}
+	if r.snapshot != nil {
+		t.rpc.Reader, t.rpc.RespChan = r.snapshot, r.snapshot.response
 	}
-	passed := t.gate == nil || t.gate.Check(&t.rpc)
+	passed := t.filter == nil || t.filter.Check(&t.rpc)
 	if passed {
 		select {
-		case t.out <- t.rpc:
-		case <-t.life.Done():
+		case t.consumer <- t.rpc:
+		case <-t.ctx.Done():
 		}
 	}
-	if r.install != nil { // receiveSnapshot sends this answer
+	if r.snapshot != nil { // receiveSnapshot sends this answer
 		if passed {
-			r.install.wait(t.life)
+			r.snapshot.wait(t.ctx)
 		}
 		return
 	}
 	select {
-	case a := <-t.answers:
-		if t.gate != nil && a.Error == nil {
-			a.Error = t.gate.Settle()
+	case a := <-t.responses:
+		if t.filter != nil && a.Error == nil {
+			a.Error = t.filter.Settle()
 		}
 		t.respond(r, a)
-	case <-t.life.Done():
-		t.respond(r, raft.RPCResponse{Error: errNoShard})
+	case <-t.ctx.Done():
+		t.respond(r, raft.RPCResponse{Error: errNoReplica})
 	}
 }
 
-func (t *Transport) respond(r request, a raft.RPCResponse) {
+func (t *Transport) respond(r incomingRequest, a raft.RPCResponse) {
 	switch {
-	case r.install != nil: // receiveSnapshot stops with the transport
+	case r.snapshot != nil: // receiveSnapshot stops with the transport
 	case a.Error != nil:
 		r.from.Refuse(r.call, a.Error)
 	default:
-		r.from.Answer(r.call, toAnswer(a.Response))
+		r.from.Answer(r.call, toResponse(a.Response))
 	}
 }
 
-// call is a request of this node's Raft.
-type call struct {
-	answer answer
-	done   chan error // buffered
+// pendingCall is a request of this node's Raft.
+type pendingCall struct {
+	response response
+	done     chan error // buffered
 }
 
 // Answered implements peernet.Caller.
-func (c *call) Answered(body []byte, err error) {
+func (c *pendingCall) Answered(body []byte, err error) {
 	if err == nil {
-		c.answer, err = decodeAnswer(body)
+		c.response, err = decodeResponse(body)
 	}
 	c.done <- err
 }
@@ -242,20 +242,20 @@ func (c *call) Answered(body []byte, err error) {
 // entries for as long. What was to be sent may be outdated by then, so Raft has to ask anew.
 func (t *Transport) conn(id raft.ServerID, wait bool) (*peernet.Conn, error) {
 	peer := t.net.endpoint.Peer(string(id))
-	c, err := peer.Conn(t.life)
+	c, err := peer.Conn(t.ctx)
 	if err == nil || !wait {
 		return c, err
 	}
-	patience, cancel := context.WithTimeout(t.life, reconnectPatience)
+	waitCtx, cancel := context.WithTimeout(t.ctx, reconnectTimeout)
 	defer cancel()
-	for again := err; again != nil && sleep.For(patience, reconnectPoll); {
-		_, again = peer.Conn(t.life)
+	for retryErr := err; retryErr != nil && sleep.For(waitCtx, reconnectPollInterval); {
+		_, retryErr = peer.Conn(t.ctx)
 	}
 	return nil, err
 }
 
-// ask sends a request of this node's Raft and waits for the answer.
-func (t *Transport) ask(id raft.ServerID, k peernet.Kind, m peernet.Message) (answer, error) {
+// roundTrip sends a request of this node's Raft and waits for the answer.
+func (t *Transport) roundTrip(id raft.ServerID, k peernet.Kind, m peernet.Message) (response, error) {
 	r, entries := m.(*appendRequest)
 	delay := time.Duration(0)
 	if entries && r.isHeartbeat() {
@@ -263,20 +263,20 @@ func (t *Transport) ask(id raft.ServerID, k peernet.Kind, m peernet.Message) (an
 	}
 	conn, err := t.conn(id, entries)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	c := &call{done: make(chan error, 1)}
+	c := &pendingCall{done: make(chan error, 1)}
 	conn.Call(peernet.Header{Kind: k, Shard: t.shard}, m, time.Now().Add(t.net.cfg.Timeout), delay, c)
 	select {
 	case err := <-c.done:
-		return c.answer, err
-	case <-t.life.Done():
-		return answer{}, errNoShard
+		return c.response, err
+	case <-t.ctx.Done():
+		return response{}, errNoReplica
 	}
 }
 
 // Consumer implements raft.Transport.
-func (t *Transport) Consumer() <-chan raft.RPC { return t.out }
+func (t *Transport) Consumer() <-chan raft.RPC { return t.consumer }
 
 // LocalAddr implements raft.Transport.
 func (t *Transport) LocalAddr() raft.ServerAddress { return raft.ServerAddress(t.net.cfg.Self) }
@@ -300,7 +300,7 @@ func (*Transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft
 
 // AppendEntries implements raft.Transport.
 func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	a, err := t.ask(id, peernet.KindAppend, (*appendRequest)(req))
+	a, err := t.roundTrip(id, peernet.KindAppend, (*appendRequest)(req))
 	resp.Term, resp.LastLog = a.term, a.lastIndex
 	resp.Success, resp.NoRetryBackoff = a.flags&flagYes != 0, a.flags&flagNoBackoff != 0
 	return err
@@ -308,20 +308,20 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *r
 
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	a, err := t.ask(id, peernet.KindVote, vote{req.Term, req.LastLogIndex, req.LastLogTerm, flag(req.LeadershipTransfer, flagYes)})
+	a, err := t.roundTrip(id, peernet.KindVote, voteRequest{req.Term, req.LastLogIndex, req.LastLogTerm, flagIf(req.LeadershipTransfer, flagYes)})
 	resp.Term, resp.Granted = a.term, a.flags&flagYes != 0
 	return err
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	a, err := t.ask(id, peernet.KindPreVote, vote{req.Term, req.LastLogIndex, req.LastLogTerm, 0})
+	a, err := t.roundTrip(id, peernet.KindPreVote, voteRequest{req.Term, req.LastLogIndex, req.LastLogTerm, 0})
 	resp.Term, resp.Granted = a.term, a.flags&flagYes != 0
 	return err
 }
 
 // TimeoutNow implements raft.Transport.
 func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.TimeoutNowRequest, _ *raft.TimeoutNowResponse) error {
-	_, err := t.ask(id, peernet.KindTakeOver, peernet.Text(""))
+	_, err := t.roundTrip(id, peernet.KindTakeOver, peernet.Text(""))
 	return err
 }

@@ -24,7 +24,7 @@ func followers(tr *Transport) {
 			case rpc := <-tr.Consumer():
 				req := rpc.Command.(*raft.AppendEntriesRequest)
 				rpc.Respond(&raft.AppendEntriesResponse{Term: req.Term, LastLog: req.PrevLogEntry + uint64(len(req.Entries)), Success: true}, nil)
-			case <-tr.life.Done():
+			case <-tr.ctx.Done():
 				return
 			}
 		}
@@ -59,12 +59,12 @@ func TestSlowShardHoldsUpNoOther(t *testing.T) {
 			stuck := b.serving(1)
 			followers(b.serving(2))
 			var timeouts, busy atomic.Int32
-			for range maxQueue + 5 {
+			for range maxQueuedRequests + 5 {
 				go func() {
 					switch _, err := entries(slow, 7); {
 					case errors.Is(err, peernet.ErrTimeout):
 						timeouts.Add(1)
-					case err != nil && err.Error() == errBusy.Error():
+					case err != nil && err.Error() == errQueueFull.Error():
 						busy.Add(1)
 					default:
 						t.Error(err)
@@ -76,7 +76,7 @@ func TestSlowShardHoldsUpNoOther(t *testing.T) {
 				t.Error(err)
 			}
 			time.Sleep(11 * time.Second)
-			if timeouts.Load() != maxQueue+1 || busy.Load() != 4 { // Raft has one
+			if timeouts.Load() != maxQueuedRequests+1 || busy.Load() != 4 { // Raft has one
 				t.Errorf("%d were overdue, %d refused", timeouts.Load(), busy.Load())
 			}
 			followers(stuck) // now all are answered
@@ -123,7 +123,7 @@ func TestClosedTransport(t *testing.T) {
 				var ended sync.WaitGroup
 				for range 3 { // Raft has one, the others wait
 					ended.Go(func() {
-						if _, err := entries(tr, 1); err == nil || err.Error() != errNoShard.Error() {
+						if _, err := entries(tr, 1); err == nil || err.Error() != errNoReplica.Error() {
 							t.Error(err)
 						}
 					})
@@ -138,7 +138,7 @@ func TestClosedTransport(t *testing.T) {
 			if _, err := entries(tr, 1); err == nil {
 				t.Error("a closed transport asks")
 			}
-			if _, err := entries(a.serving(2), 1); err == nil || err.Error() != errNoShard.Error() {
+			if _, err := entries(a.serving(2), 1); err == nil || err.Error() != errNoReplica.Error() {
 				t.Errorf("asked a shard that is not there: %v", err)
 			}
 		})

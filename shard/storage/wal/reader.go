@@ -26,15 +26,15 @@ type Held struct {
 type Reader struct {
 	Held     []Held   // by shard
 	Segments []string // the files that this is in
-	journal  *Journal
+	wal      *Journal
 }
 
 // OpenReader verifies a journal as Open does.
 func OpenReader(dir string, shards int) (*Reader, error) {
-	r := &Reader{journal: newJournal(Config{Dir: dir, Shards: shards, Files: readOnly{}})}
-	_, err := r.journal.writer.load()
+	r := &Reader{wal: newWAL(Config{Dir: dir, Shards: shards, Files: readOnly{}})}
+	_, err := r.wal.writer.load()
 	if err == nil {
-		err = r.look()
+		err = r.summarize()
 	}
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
@@ -43,17 +43,17 @@ func OpenReader(dir string, shards int) (*Reader, error) {
 }
 
 // Close closes the files.
-func (r *Reader) Close() error { return r.journal.writer.release() }
+func (r *Reader) Close() error { return r.wal.writer.closeFiles() }
 
-// look finds out what there is.
-func (r *Reader) look() error {
-	j := r.journal
-	for _, s := range append(slices.Clone(j.writer.sealed), j.writer.newest) {
+// summarize finds out what there is.
+func (r *Reader) summarize() error {
+	j := r.wal
+	for _, s := range append(slices.Clone(j.writer.sealed), j.writer.active) {
 		r.Segments = append(r.Segments, s.path)
 	}
 	for shard, l := range j.logs {
 		v := l.votes.vote
-		h := Held{First: l.now.first, Last: l.now.last, Term: v.term, VotedTerm: v.votedTerm, VotedFor: string(v.votedFor), VotesWithheld: v.withheld}
+		h := Held{First: l.current.first, Last: l.current.last, Term: v.term, VotedTerm: v.votedTerm, VotedFor: string(v.votedFor), VotesWithheld: v.withheld}
 		if h.Last > 0 {
 			var first, last raft.Log
 			if err := errors.Join(r.Entry(shard, h.First, &first), r.Entry(shard, h.Last, &last)); err != nil {
@@ -68,9 +68,9 @@ func (r *Reader) look() error {
 
 // Entry reads an entry of a shard that the journal has.
 func (r *Reader) Entry(shard int, index uint64, entry *raft.Log) error {
-	l := r.journal.logs[shard]
-	at := l.places[index-l.now.first]
-	return read(r.journal.segments[at.file], at, entry)
+	l := r.wal.logs[shard]
+	at := l.extents[index-l.current.first]
+	return readEntry(r.wal.segments[at.file], at, entry)
 }
 
 // readOnly opens files only to read them.
@@ -96,52 +96,52 @@ type Segment struct {
 // ReadSegment reads a segment where it lies in its journal, and tells each of its entries. It changes nothing.
 // After damage it gives what comes before that, too. Nobody may write to the journal meanwhile.
 func ReadSegment(path string, entry func(shard int, l *raft.Log)) (s Segment, err error) {
-	j := newJournal(Config{Dir: filepath.Dir(path)})
+	j := newWAL(Config{Dir: filepath.Dir(path)})
 	if err := j.loadVotes(); err != nil { // for the id
 		return s, err
 	}
 	content, err := os.ReadFile(path)
-	if err != nil || len(content) < frameHeader {
+	if err != nil || len(content) < frameHeaderLen {
 		return s, err
 	}
 	s.Size = int64(len(content))
 	begin := binary.LittleEndian.Uint64(content[8:])
 	for {
-		frame, position, ok := openFrame(content[s.Used:], j.votes.id)
+		frame, position, ok := decodeFrame(content[s.Used:], j.votes.walID)
 		if !ok || position != begin+uint64(s.Used) {
 			break
 		}
-		r := segmentReader{records: records(frame), tell: entry}
+		r := entryVisitor{records: frameRecords(frame), visit: entry}
 		if err := errors.Join(readRecords(r.records, &r), r.err); err != nil {
-			return s, j.damage(path, s.Used, "a frame contains invalid records")
+			return s, j.damageError(path, s.Used, "a frame contains invalid records")
 		}
 		s.Frames++
 		s.Entries += r.entries
 		s.Used += int64(len(frame))
 	}
-	if at := laterFrame(content, s.Used, begin, j.votes.id); at >= 0 {
-		return s, j.damage(path, s.Used, "an unreadable frame is followed by a valid one (at offset %d)", at)
+	if at := findValidFrame(content, s.Used, begin, j.votes.walID); at >= 0 {
+		return s, j.damageError(path, s.Used, "an unreadable frame is followed by a valid one (at offset %d)", at)
 	}
 	return s, nil
 }
 
-// segmentReader tells the entries of a frame.
-type segmentReader struct {
+// entryVisitor tells the entries of a frame.
+type entryVisitor struct {
 	records []byte
-	tell    func(shard int, l *raft.Log)
+	visit   func(shard int, l *raft.Log)
 	entries int
 	err     error
 }
 
-func (r *segmentReader) entry(shard uint16, _ uint64, offset, size uint32) {
+func (r *entryVisitor) entry(shard uint16, _ uint64, offset, size uint32) {
 	l := new(raft.Log)
-	if err := openEntry(r.records[offset:offset+size], l); err != nil {
+	if err := decodeEntry(r.records[offset:offset+size], l); err != nil {
 		r.err = err
 		return
 	}
 	r.entries++
-	r.tell(int(shard), l)
+	r.visit(int(shard), l)
 }
 
-func (*segmentReader) bounds(uint16, bounds) {}
-func (*segmentReader) segments([]span)       {}
+func (*entryVisitor) bounds(uint16, bounds)   {}
+func (*entryVisitor) segments([]segmentRange) {}

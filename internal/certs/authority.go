@@ -22,16 +22,16 @@ import (
 
 const (
 	// authorityKeyFile has the key of the newest authority, and its certificate.
-	authorityKeyFile = "ca.key"
-	authorityLife    = 10 * 365 * 24 * time.Hour
-	// early is how long before it is made a certificate is valid, for clocks that are behind.
-	early = time.Hour
+	authorityKeyFile  = "ca.key"
+	authorityLifetime = 10 * 365 * 24 * time.Hour
+	// clockSkewAllowance is how long before it is made a certificate is valid, for clocks that are behind.
+	clockSkewAllowance = time.Hour
 )
 
 // AnyNode is the name of a certificate for all nodes, for where all have the same files.
 const (
-	AnyNode     = "*"
-	anyNodeName = "nodes" // of its directory
+	AnyNode    = "*"
+	anyNodeDir = "nodes" // of its directory
 )
 
 // Member is a node or a router that a certificate is for.
@@ -43,9 +43,9 @@ type Member struct {
 
 // Authority is a directory with a cluster's authority, and a directory for each member, as Open takes it.
 type Authority struct {
-	dir  string
-	cert tls.Certificate
-	all  []byte // authorityFile
+	dir        string
+	cert       tls.Certificate
+	trustedPEM []byte // authorityFile
 }
 
 // OpenAuthority opens a directory, and makes an authority if there is none.
@@ -61,12 +61,12 @@ func OpenAuthority(dir string) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.all = files[1]
+	a.trustedPEM = files[1]
 	if a.cert, err = tls.X509KeyPair(files[0], files[0]); err != nil {
 		return nil, fmt.Errorf("%s must contain a key and its certificate: %w", filepath.Join(a.dir, authorityKeyFile), err)
 	}
-	if own := encode("CERTIFICATE", a.cert.Leaf.Raw); !bytes.Contains(a.all, own) { // Renew was interrupted
-		return a, a.trust(append(own, a.all...))
+	if own := encodePEM("CERTIFICATE", a.cert.Leaf.Raw); !bytes.Contains(a.trustedPEM, own) { // Renew was interrupted
+		return a, a.writeTrustedCAs(append(own, a.trustedPEM...))
 	}
 	return a, nil
 }
@@ -75,9 +75,9 @@ func OpenAuthority(dir string) (*Authority, error) {
 // the members too, until Forget.
 func (a *Authority) Renew() error {
 	now := time.Now()
-	cert, key, err := issue(&x509.Certificate{
+	cert, key, err := createCertificate(&x509.Certificate{
 		Subject:   pkix.Name{CommonName: "Stockade cluster authority of " + now.UTC().Format(time.DateTime)},
-		NotBefore: now.Add(-early), NotAfter: now.Add(authorityLife),
+		NotBefore: now.Add(-clockSkewAllowance), NotAfter: now.Add(authorityLifetime),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
 	}, nil)
 	if err == nil {
@@ -92,7 +92,7 @@ func (a *Authority) Renew() error {
 	if a.cert, err = tls.X509KeyPair(cert, key); err != nil {
 		return err
 	}
-	return a.trust(append(cert, a.all...))
+	return a.writeTrustedCAs(append(cert, a.trustedPEM...))
 }
 
 // Forget stops trusting all authorities but the newest. It refuses while a member has a certificate of
@@ -111,18 +111,18 @@ func (a *Authority) Forget() error {
 			return fmt.Errorf("the certificate in %s was not issued by the newest CA; reissue and deploy it first: %w", dir, err)
 		}
 	}
-	return a.trust(encode("CERTIFICATE", a.cert.Leaf.Raw))
+	return a.writeTrustedCAs(encodePEM("CERTIFICATE", a.cert.Leaf.Raw))
 }
 
-// trust writes the authorities that are trusted, here and for the members.
-func (a *Authority) trust(all []byte) error {
+// writeTrustedCAs writes the authorities that are trusted, here and for the members.
+func (a *Authority) writeTrustedCAs(trustedPEM []byte) error {
 	members, err := a.Members()
 	if err != nil {
 		return err
 	}
-	a.all = all
+	a.trustedPEM = trustedPEM
 	for _, dir := range append(members, a.dir) {
-		if err := atomicfile.WriteFile(filepath.Join(dir, authorityFile), all); err != nil {
+		if err := atomicfile.WriteFile(filepath.Join(dir, authorityFile), trustedPEM); err != nil {
 			return err
 		}
 	}
@@ -139,7 +139,7 @@ func (a *Authority) Members() ([]string, error) {
 }
 
 // Make makes the certificate of a member, or replaces it, and returns its directory.
-func (a *Authority) Make(m Member, life time.Duration) (dir string, err error) {
+func (a *Authority) Make(m Member, lifetime time.Duration) (dir string, err error) {
 	suffix := nodeSuffix
 	if m.Router {
 		suffix = routerSuffix
@@ -157,47 +157,47 @@ func (a *Authority) Make(m Member, life time.Duration) (dir string, err error) {
 		}
 	}
 	dir = a.Dir(m)
-	return dir, a.write(dir, cert, life)
+	return dir, a.signAndWrite(dir, cert, lifetime)
 }
 
 // Dir is the directory of a member.
 func (a *Authority) Dir(m Member) string {
 	if m.Name == AnyNode {
-		return filepath.Join(a.dir, anyNodeName)
+		return filepath.Join(a.dir, anyNodeDir)
 	}
 	return filepath.Join(a.dir, m.Name)
 }
 
 // MakeAgain replaces the certificate in a member's directory by a new one for the same names.
-func (a *Authority) MakeAgain(dir string, life time.Duration) error {
+func (a *Authority) MakeAgain(dir string, lifetime time.Duration) error {
 	text, err := os.ReadFile(filepath.Join(dir, certFile))
 	if err != nil {
 		return err
 	}
-	old, err := parseAll(text)
+	old, err := parseCertificates(text)
 	if err != nil {
 		return fmt.Errorf("%s in %s: %w", certFile, dir, err)
 	}
-	return a.write(dir, &x509.Certificate{Subject: old[0].Subject, DNSNames: old[0].DNSNames, IPAddresses: old[0].IPAddresses}, life)
+	return a.signAndWrite(dir, &x509.Certificate{Subject: old[0].Subject, DNSNames: old[0].DNSNames, IPAddresses: old[0].IPAddresses}, lifetime)
 }
 
-// write signs a certificate for a member and writes the files of its directory.
-func (a *Authority) write(dir string, cert *x509.Certificate, life time.Duration) error {
+// signAndWrite signs a certificate for a member and writes the files of its directory.
+func (a *Authority) signAndWrite(dir string, cert *x509.Certificate, lifetime time.Duration) error {
 	now := time.Now()
-	cert.NotBefore, cert.NotAfter = now.Add(-early), now.Add(life)
+	cert.NotBefore, cert.NotAfter = now.Add(-clockSkewAllowance), now.Add(lifetime)
 	cert.KeyUsage = x509.KeyUsageDigitalSignature
 	cert.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	if end := a.cert.Leaf.NotAfter; cert.NotAfter.After(end) {
 		return fmt.Errorf("the CA expires on %s, before the new certificate would: renew the CA first", end.Format(time.DateOnly))
 	}
-	text, key, err := issue(cert, &a.cert)
+	text, key, err := createCertificate(cert, &a.cert)
 	if err != nil {
 		return err
 	}
 	if err := atomicfile.MakeDir(dir); err != nil {
 		return err
 	}
-	for name, content := range map[string][]byte{authorityFile: a.all, keyFile: key, certFile: text} {
+	for name, content := range map[string][]byte{authorityFile: a.trustedPEM, keyFile: key, certFile: text} {
 		if err := atomicfile.WriteFile(filepath.Join(dir, name), content); err != nil {
 			return err
 		}
@@ -205,24 +205,24 @@ func (a *Authority) write(dir string, cert *x509.Certificate, life time.Duration
 	return nil
 }
 
-// issue makes a key and a certificate for it, signed by an authority, or by itself if that is nil.
-func issue(cert *x509.Certificate, by *tls.Certificate) (certPEM, keyPEM []byte, err error) {
+// createCertificate makes a key and a certificate for it, signed by an authority, or by itself if that is nil.
+func createCertificate(cert *x509.Certificate, ca *tls.Certificate) (certPEM, keyPEM []byte, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, err
 	}
 	parent, signer := cert, any(key)
-	if by != nil {
-		parent, signer = by.Leaf, by.PrivateKey
+	if ca != nil {
+		parent, signer = ca.Leaf, ca.PrivateKey
 	}
 	der, err := x509.CreateCertificate(rand.Reader, cert, parent, key.Public(), signer)
 	if err != nil {
 		return nil, nil, err
 	}
 	private, err := x509.MarshalPKCS8PrivateKey(key)
-	return encode("CERTIFICATE", der), encode("PRIVATE KEY", private), err
+	return encodePEM("CERTIFICATE", der), encodePEM("PRIVATE KEY", private), err
 }
 
-func encode(kind string, der []byte) []byte {
+func encodePEM(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
 }

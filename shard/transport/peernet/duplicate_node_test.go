@@ -33,19 +33,19 @@ func TestTwoProcessesOfOneNode(t *testing.T) {
 		if _, err := copied.Peer("a").Conn(t.Context()); err == nil {
 			t.Error("the copy is connected")
 		}
-		<-time.After(twinPatience + time.Second)
+		<-time.After(duplicateExitDelay + time.Second)
 		if err := ended.Load(); err == nil || !errors.Is(*err, ErrTwin) {
 			t.Error("the copy was not told to end")
 		}
 		if conn.Ended() {
-			t.Errorf("the original has lost its connection: %v", conn.why())
+			t.Errorf("the original has lost its connection: %v", conn.closeErr())
 		}
 
 		w.Pause("c", true)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		for copied.Peer("a").Current() == nil && ctx.Err() == nil {
-			<-time.After(lookInterval)
+			<-time.After(livenessInterval)
 		}
 		check(t, ctx.Err())
 		w.Resume()
@@ -67,13 +67,13 @@ func TestRefusalEndsWithAConnection(t *testing.T) {
 		n := memnet.NewOver(w)
 		c := openAt(t, n, "c", Config{Self: "c", Log: slog.New(slog.DiscardHandler), Twin: func(err error) { t.Error(err) }})
 		_, _ = c.Peer("a").Conn(t.Context()) // nobody listens yet
-		c.Peer("a").noteRefused(true)
+		c.Peer("a").setRejectedAsDuplicate(true)
 		a := open(t, n, "a")
 		_, err := a.Peer("c").Conn(t.Context())
 		check(t, err)
-		<-time.After(twinPatience)
+		<-time.After(duplicateExitDelay)
 		w.Pause("a", true)
-		<-time.After(2 * silenceLimit)
+		<-time.After(2 * idleTimeout)
 		w.Resume()
 		c.shut()
 		a.shut()

@@ -27,8 +27,8 @@ func (e *UnavailableError) Error() string {
 	return s
 }
 
-// unavailable describes the known outage of a shard.
-func (d *Dispatcher) unavailable(shard allocator.ShardID) *UnavailableError {
+// unavailableError describes the known outage of a shard.
+func (d *Dispatcher) unavailableError(shard allocator.ShardID) *UnavailableError {
 	reason, since := d.dir.Trouble(shard)
 	if reason == ReasonNone {
 		reason = ReasonDeadline
@@ -47,38 +47,38 @@ type Gathered struct {
 // node. It retries missing shards until ctx ends, and then lists them in
 // Missing. If none is missing, the cut has one report per shard, in order.
 func (d *Dispatcher) Buckets(ctx context.Context, sku allocator.SKU, strong bool) Gathered {
-	g := &gathering{d: d, asked: BucketsRequest{SKU: sku, Strong: strong}, answers: make([]BucketAnswer, d.dir.Selling())}
+	g := &bucketRead{d: d, request: BucketsRequest{SKU: sku, Strong: strong}, responses: make([]BucketAnswer, d.dir.Selling())}
 	return g.run(ctx)
 }
 
 // Look reads some SKUs, at most MaxLook, from every shard, as Buckets does one: with what is for sale, held, sold
 // and under way of each, their metadata if they shall be described, and without what only an audit needs.
-func (d *Dispatcher) Look(ctx context.Context, skus []allocator.SKU, described bool) []Gathered {
-	g := &gathering{d: d, asked: BucketsRequest{SKU: skus[0], More: skus[1:], Described: described}, answers: make([]BucketAnswer, d.dir.Selling())}
+func (d *Dispatcher) Look(ctx context.Context, skus []allocator.SKU, withMetadata bool) []Gathered {
+	g := &bucketRead{d: d, request: BucketsRequest{SKU: skus[0], More: skus[1:], Described: withMetadata}, responses: make([]BucketAnswer, d.dir.Selling())}
 	all := make([]Gathered, len(skus))
 	all[0] = g.run(ctx)
 	for i, sku := range skus[1:] {
 		var ok bool
-		if all[i+1], ok = g.level(i, all[0].Missing); !ok {
+		if all[i+1], ok = g.extraSKUResult(i, all[0].Missing); !ok {
 			all[i+1] = d.Buckets(ctx, sku, false)
 		}
 	}
 	return all
 }
 
-// gathering is the state of one call of Buckets.
-type gathering struct {
-	d     *Dispatcher
-	asked BucketsRequest // of each node, for its shards
+// bucketRead is the state of one call of Buckets.
+type bucketRead struct {
+	d       *Dispatcher
+	request BucketsRequest // of each node, for its shards
 
-	mu      sync.Mutex
-	answers []BucketAnswer // by shard; those without a report are missing
+	mu        sync.Mutex
+	responses []BucketAnswer // by shard; those without a report are missing
 }
 
 // run asks until all shards have answered, or ctx ends.
-func (g *gathering) run(ctx context.Context) Gathered {
+func (g *bucketRead) run(ctx context.Context) Gathered {
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
-		g.round(ctx)
+		g.runRound(ctx)
 		all := g.result()
 		if len(all.Missing) == 0 || ctx.Err() != nil {
 			return all
@@ -90,10 +90,10 @@ func (g *gathering) run(ctx context.Context) Gathered {
 	}
 }
 
-// level is what run found of a further SKU; false: a node of an older version has skipped it.
-func (g *gathering) level(i int, missing []allocator.ShardID) (all Gathered, ok bool) {
+// extraSKUResult is what run found of a further SKU; false: a node of an older version has skipped it.
+func (g *bucketRead) extraSKUResult(i int, missing []allocator.ShardID) (all Gathered, ok bool) {
 	all.Missing = missing
-	for _, a := range g.answers {
+	for _, a := range g.responses {
 		switch {
 		case a.Report == nil:
 		case i >= len(a.Levels):
@@ -107,75 +107,75 @@ func (g *gathering) level(i int, missing []allocator.ShardID) (all Gathered, ok 
 	return all, true
 }
 
-// question is the request to one node in one round.
-type question struct {
+// nodeBatch is the request to one node in one round.
+type nodeBatch struct {
 	id     NodeID
 	node   Node
 	shards []allocator.ShardID
 }
 
-// round asks once for all missing shards.
-func (g *gathering) round(ctx context.Context) {
+// runRound asks once for all missing shards.
+func (g *bucketRead) runRound(ctx context.Context) {
 	g.d.metrics.readRounds.Inc()
 	var wait sync.WaitGroup
-	for _, q := range g.questions() {
-		wait.Go(func() { g.ask(ctx, q) })
+	for _, q := range g.groupMissingByLeader() {
+		wait.Go(func() { g.readFromNode(ctx, q) })
 	}
 	wait.Wait()
 }
 
-// questions groups the missing shards by their leaders' nodes.
-func (g *gathering) questions() []question {
-	open := make(map[NodeID]int) // node → index of its question with room
-	var all []question
+// groupMissingByLeader groups the missing shards by their leaders' nodes.
+func (g *bucketRead) groupMissingByLeader() []nodeBatch {
+	batchIndex := make(map[NodeID]int) // node → index of its question with room
+	var all []nodeBatch
 	for _, shard := range g.result().Missing {
 		id, node, ok := g.d.dir.Leader(shard)
 		if !ok {
-			g.d.dir.leaderless(shard)
+			g.d.dir.recordNoLeader(shard)
 			continue
 		}
-		i, ok := open[id]
+		i, ok := batchIndex[id]
 		if !ok || len(all[i].shards) == MaxBucketsPerRequest {
 			i = len(all)
-			open[id] = i
-			all = append(all, question{id: id, node: node})
+			batchIndex[id] = i
+			all = append(all, nodeBatch{id: id, node: node})
 		}
 		all[i].shards = append(all[i].shards, shard)
 	}
 	return all
 }
 
-// ask sends a question and stores the answers.
-func (g *gathering) ask(ctx context.Context, q question) {
-	asked := g.asked
-	asked.Shards = q.shards
-	answers, err := q.node.Buckets(ctx, asked)
+// readFromNode sends a question and stores the answers.
+func (g *bucketRead) readFromNode(ctx context.Context, q nodeBatch) {
+	request := g.request
+	request.Shards = q.shards
+	responses, err := q.node.Buckets(ctx, request)
 	if err != nil {
 		for _, shard := range q.shards {
-			g.d.readFailed(ctx, shard, q.id, ReasonUnreachable)
+			g.d.recordReadError(ctx, shard, q.id, ReasonUnreachable)
 		}
 		return
 	}
-	if asked.Packed {
-		readSkippedSKUs(ctx, q.node, asked, answers)
+	if request.Packed {
+		readSkippedSKUs(ctx, q.node, request, responses)
 	}
-	for _, a := range answers {
-		if a.Report == nil || int(a.Shard) >= len(g.answers) {
-			g.d.noteRead(a.Shard, q.id, a.Reason, a.Leader)
+	for _, a := range responses {
+		if a.Report == nil || int(a.Shard) >= len(g.responses) {
+			g.d.recordReadRejection(a.Shard, q.id, a.Reason, a.Leader)
 			continue
 		}
 		g.d.dir.Succeeded(a.Shard)
 		g.mu.Lock()
-		g.answers[a.Shard] = a
+		g.responses[a.Shard] = a
 		g.mu.Unlock()
 	}
 }
 
-func (g *gathering) result() (all Gathered) {
+func (g *bucketRead) result() (all Gathered) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	all.Cut, all.Waiting = make(allocator.Cut, 0, len(g.answers)), make([]int, 0, len(g.answers))
-	for i, a := range g.answers {
+	all.Cut, all.Waiting = make(allocator.Cut, 0, len(g.responses)), make([]int, 0, len(g.responses))
+	for i, a := range g.responses {
 		if a.Report == nil {
 			all.Missing = append(all.Missing, allocator.ShardID(i))
 			continue
@@ -185,19 +185,19 @@ func (g *gathering) result() (all Gathered) {
 	return all
 }
 
-// readFailed records a failed read. If the caller's context has ended, that says
+// recordReadError records a failed read. If the caller's context has ended, that says
 // nothing about the node.
-func (d *Dispatcher) readFailed(ctx context.Context, shard allocator.ShardID, from NodeID, reason Reason) {
+func (d *Dispatcher) recordReadError(ctx context.Context, shard allocator.ShardID, from NodeID, reason Reason) {
 	if ctx.Err() != nil {
 		d.dir.Failed(shard, ReasonDeadline, time.Time{})
 		return
 	}
-	d.noteRead(shard, from, reason, "")
+	d.recordReadRejection(shard, from, reason, "")
 }
 
-// noteRead tells the directory why a read failed.
-func (d *Dispatcher) noteRead(shard allocator.ShardID, from NodeID, reason Reason, leader NodeID) {
-	d.note(shard, from, Response{Outcome: NotApplied, Reason: reason, Leader: leader})
+// recordReadRejection tells the directory why a read failed.
+func (d *Dispatcher) recordReadRejection(shard allocator.ShardID, from NodeID, reason Reason, leader NodeID) {
+	d.updateDirectory(shard, from, Response{Outcome: NotApplied, Reason: reason, Leader: leader})
 	d.dir.Failed(shard, reason, time.Time{})
 }
 
@@ -205,7 +205,7 @@ func (d *Dispatcher) noteRead(shard allocator.ShardID, from NodeID, reason Reaso
 // ends. The error is an *UnavailableError.
 func (d *Dispatcher) Reservation(ctx context.Context, r ReservationRequest) (allocator.Reservation, bool, error) {
 	var a ReservationAnswer
-	err := d.read(ctx, r.ID.Shard, func(n Node) (Reason, NodeID, error) {
+	err := d.readFromLeader(ctx, r.ID.Shard, func(n Node) (Reason, NodeID, error) {
 		var err error
 		a, err = n.Reservation(ctx, r)
 		return a.Reason, a.Leader, err
@@ -216,18 +216,18 @@ func (d *Dispatcher) Reservation(ctx context.Context, r ReservationRequest) (all
 // Bucket reads sku from one shard, and retries until ctx ends. A strong answer includes everything answered
 // before. The error is an *UnavailableError.
 func (d *Dispatcher) Bucket(ctx context.Context, shard allocator.ShardID, sku allocator.SKU, strong bool) (report allocator.BucketReport, err error) {
-	err = d.read(ctx, shard, func(n Node) (Reason, NodeID, error) {
-		answers, err := n.Buckets(ctx, BucketsRequest{SKU: sku, Shards: []allocator.ShardID{shard}, Strong: strong})
+	err = d.readFromLeader(ctx, shard, func(n Node) (Reason, NodeID, error) {
+		responses, err := n.Buckets(ctx, BucketsRequest{SKU: sku, Shards: []allocator.ShardID{shard}, Strong: strong})
 		if err != nil {
 			return ReasonNone, "", err
 		}
-		if len(answers) != 1 || answers[0].Reason == ReasonNone && answers[0].Report == nil {
-			return ReasonNone, "", fmt.Errorf("expected one report, received %d", len(answers))
+		if len(responses) != 1 || responses[0].Reason == ReasonNone && responses[0].Report == nil {
+			return ReasonNone, "", fmt.Errorf("expected one report, received %d", len(responses))
 		}
-		if a := answers[0]; a.Reason != ReasonNone {
+		if a := responses[0]; a.Reason != ReasonNone {
 			return a.Reason, a.Leader, nil
 		}
-		report = *answers[0].Report
+		report = *responses[0].Report
 		return ReasonNone, "", nil
 	})
 	return report, err
@@ -237,7 +237,7 @@ func (d *Dispatcher) Bucket(ctx context.Context, shard allocator.ShardID, sku al
 // an *UnavailableError.
 func (d *Dispatcher) SKUs(ctx context.Context, r SKUsRequest) (SKUsAnswer, error) {
 	var a SKUsAnswer
-	err := d.read(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
+	err := d.readFromLeader(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
 		var err error
 		a, err = n.SKUs(ctx, r)
 		return a.Reason, a.Leader, err
@@ -266,7 +266,7 @@ func (d *Dispatcher) Place(ctx context.Context, anchor allocator.ShardID, sku al
 
 // Ask has the leader of a shard answer, after a barrier.
 func (d *Dispatcher) Ask(ctx context.Context, r ExistRequest) (a ExistAnswer, err error) {
-	err = d.read(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
+	err = d.readFromLeader(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
 		var err error
 		a, err = n.Exist(ctx, r)
 		if err == nil && a.Reason == ReasonNone && (len(a.Exist) != len(r.SKUs) || r.Sales && len(a.Sales) != len(r.SKUs) || len(a.OnHand) != len(r.Counts) || len(a.Bodies) != len(r.Keys)) {
@@ -280,7 +280,7 @@ func (d *Dispatcher) Ask(ctx context.Context, r ExistRequest) (a ExistAnswer, er
 // Open lists open reservations of one shard, and retries until ctx ends. The error is an
 // *UnavailableError.
 func (d *Dispatcher) Open(ctx context.Context, r OpenRequest) (a OpenAnswer, err error) {
-	err = d.read(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
+	err = d.readFromLeader(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
 		var err error
 		a, err = n.Open(ctx, r)
 		return a.Reason, a.Leader, err
@@ -288,33 +288,33 @@ func (d *Dispatcher) Open(ctx context.Context, r OpenRequest) (a OpenAnswer, err
 	return a, err
 }
 
-// read asks the leader of shard until it answers or ctx ends.
-func (d *Dispatcher) read(ctx context.Context, shard allocator.ShardID, ask func(Node) (Reason, NodeID, error)) error {
+// readFromLeader asks the leader of shard until it answers or ctx ends.
+func (d *Dispatcher) readFromLeader(ctx context.Context, shard allocator.ShardID, send func(Node) (Reason, NodeID, error)) error {
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
-		if d.readOnce(ctx, shard, ask) {
+		if d.readOnce(ctx, shard, send) {
 			return nil
 		}
 		sleep.For(ctx, pause/2+rand.N(pause/2))
 		if ctx.Err() != nil {
-			return d.unavailable(shard)
+			return d.unavailableError(shard)
 		}
 	}
 }
 
 // readOnce asks the node that seems to lead shard, if there is one.
-func (d *Dispatcher) readOnce(ctx context.Context, shard allocator.ShardID, ask func(Node) (Reason, NodeID, error)) bool {
+func (d *Dispatcher) readOnce(ctx context.Context, shard allocator.ShardID, send func(Node) (Reason, NodeID, error)) bool {
 	d.metrics.readRounds.Inc()
 	id, node, ok := d.dir.Leader(shard)
 	if !ok {
-		d.dir.leaderless(shard)
+		d.dir.recordNoLeader(shard)
 		return false
 	}
-	reason, leader, err := ask(node)
+	reason, leader, err := send(node)
 	switch {
 	case err != nil:
-		d.readFailed(ctx, shard, id, ReasonUnreachable)
+		d.recordReadError(ctx, shard, id, ReasonUnreachable)
 	case reason != ReasonNone:
-		d.noteRead(shard, id, reason, leader)
+		d.recordReadRejection(shard, id, reason, leader)
 	default:
 		d.dir.Succeeded(shard)
 		return true

@@ -13,57 +13,57 @@ import (
 // Each proposal is a peernet request. Concurrent ones are sent with one write, together with Raft's
 // messages.
 
-// attempt is a proposal sent by a Client.
-type attempt struct {
+// remoteProposal is a proposal sent by a Client.
+type remoteProposal struct {
 	client *Client
 	p      *Proposal
-	now    time.Time // when it is sent
+	sentAt time.Time // when it is sent
 }
 
 // Propose implements Node.
 func (c *Client) Propose(p *Proposal) {
-	a := &attempt{client: c, p: p, now: time.Now()}
+	a := &remoteProposal{client: c, p: p, sentAt: time.Now()}
 	conn := c.peer.Current()
 	switch {
 	case len(p.Command) > allocator.MaxCommandLen || p.Shard >= allocator.MaxShards:
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonInvalid, Shard: p.Shard})
-	case p.Deadline.Sub(a.now) < time.Millisecond: // less than the format's resolution
+	case p.Deadline.Sub(a.sentAt) < time.Millisecond: // less than the format's resolution
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonDeadline, Shard: p.Shard})
 	case conn == nil:
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonUnreachable, Shard: p.Shard, Since: c.peer.Down()})
-	case c.underWay.Load() >= maxClientPending && !p.Final:
+	case c.inFlight.Load() >= maxPendingPerClient && !p.Final:
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonOverloaded, Shard: p.Shard})
 	default:
-		c.underWay.Add(1)
+		c.inFlight.Add(1)
 		conn.Call(peernet.Header{Kind: peernet.KindPropose, Shard: uint16(p.Shard)}, a, p.Deadline, 0, a)
 	}
 }
 
 // Size implements peernet.Message.
-func (a *attempt) Size() int { return a.item().size() }
+func (a *remoteProposal) Size() int { return a.toWireRequest().size() }
 
 // AppendTo implements peernet.Message.
-func (a *attempt) AppendTo(b []byte) []byte { return a.item().appendTo(b) }
+func (a *remoteProposal) AppendTo(b []byte) []byte { return a.toWireRequest().appendTo(b) }
 
-func (a *attempt) item() requestItem {
-	item := requestItem{
-		final: a.p.Final, cleared: a.p.Cleared, claims: a.p.Claims, command: a.p.Command, timeout: attemptDeadline(a.now, a.p.Deadline).Sub(a.now),
-		span: a.p.Span.ID(),
+func (a *remoteProposal) toWireRequest() wireRequest {
+	item := wireRequest{
+		noPull: a.p.Final, redirected: a.p.Cleared, demands: a.p.Claims, command: a.p.Command, timeout: attemptDeadline(a.sentAt, a.p.Deadline).Sub(a.sentAt),
+		spanID: a.p.Span.ID(),
 	}
 	if !a.p.WaitUntil.IsZero() {
-		item.wait = a.p.WaitUntil.Sub(a.now)
+		item.wait = a.p.WaitUntil.Sub(a.sentAt)
 	}
 	return item
 }
 
 // Answered implements peernet.Caller.
-func (a *attempt) Answered(answer []byte, err error) {
-	a.client.underWay.Add(-1)
+func (a *remoteProposal) Answered(body []byte, err error) {
+	a.client.inFlight.Add(-1)
 	now := time.Now()
 	r := Response{Outcome: Unknown, Reason: ReasonUnreachable, Shard: a.p.Shard}
 	switch {
 	case err == nil:
-		if r, err = decodeResponse(answer, now); err != nil {
+		if r, err = decodeResponse(body, now); err != nil {
 			r = Response{Outcome: Unknown, Reason: ReasonInvalid, Shard: a.p.Shard}
 		}
 	case errors.Is(err, peernet.ErrTimeout):
@@ -79,19 +79,19 @@ func (a *attempt) Answered(answer []byte, err error) {
 // Serve makes an endpoint serve proposals and level streams for a node. It must be called before
 // there are connections. traces gets the steps here of requests that are traced; it may be nil.
 func Serve(e *peernet.Endpoint, node Node, traces *trace.Exporter) {
-	e.Handle(peernet.KindPropose, func(r peernet.Request) error { return propose(node, traces, r) })
-	levels := &levelServer{endpoint: e, node: node, open: make(map[*peernet.Conn][]*servedLevels)}
+	e.Handle(peernet.KindPropose, func(r peernet.Request) error { return handleProposal(node, traces, r) })
+	levels := &levelServer{endpoint: e, node: node, streams: make(map[*peernet.Conn][]*serverLevelStream)}
 	e.Handle(peernet.KindLevels, levels.serve)
 }
 
-// propose passes a proposal to the node.
-func propose(node Node, traces *trace.Exporter, r peernet.Request) error {
+// handleProposal passes a proposal to the node.
+func handleProposal(node Node, traces *trace.Exporter, r peernet.Request) error {
 	item, err := decodeRequest(r.Keep())
 	if err != nil {
 		return fmt.Errorf("%w: %w", peernet.ErrFrame, err)
 	}
 	shard, from, call, now := allocator.ShardID(r.Shard), r.From, r.Call, time.Now()
-	done := func(r Response) { from.Answer(call, toResponseItem(r, time.Now())) }
+	done := func(r Response) { from.Answer(call, toWireResponse(r, time.Now())) }
 	switch {
 	case shard >= allocator.MaxShards:
 		done(Response{Outcome: NotApplied, Reason: ReasonInvalid})
@@ -99,18 +99,18 @@ func propose(node Node, traces *trace.Exporter, r peernet.Request) error {
 	case item.timeout <= 0:
 		done(Response{Outcome: NotApplied, Reason: ReasonDeadline, Shard: shard})
 		return nil
-	case from.Open() > maxConnOpen && !item.final:
+	case from.Open() > maxPendingPerConn && !item.noPull:
 		done(Response{Outcome: NotApplied, Reason: ReasonOverloaded, Shard: shard})
 		return nil
 	}
 	p := &Proposal{
-		Shard: shard, Command: item.command, Deadline: now.Add(item.timeout), Final: item.final, Cleared: item.cleared, Claims: item.claims, Done: done,
+		Shard: shard, Command: item.command, Deadline: now.Add(item.timeout), Final: item.noPull, Cleared: item.redirected, Claims: item.demands, Done: done,
 	}
 	if item.wait > 0 {
 		p.WaitUntil, p.Unheard = now.Add(item.wait), from.Ended
 	}
-	if item.span != nil {
-		p.Span = traces.Remote(item.span)
+	if item.spanID != nil {
+		p.Span = traces.Remote(item.spanID)
 	}
 	node.Propose(p)
 	return nil

@@ -20,7 +20,7 @@ var text = regexp.MustCompile(`"[^"]*"|<(/[^>]*)>`)
 func trace(lines ...string) string {
 	all := strings.Join(lines, "\n") + "\n"
 	return text.ReplaceAllStringFunc(all, func(s string) string {
-		return s[:1] + hexadecimal(s[1:len(s)-1]) + s[len(s)-1:]
+		return s[:1] + hexEscape(s[1:len(s)-1]) + s[len(s)-1:]
 	})
 }
 
@@ -138,9 +138,9 @@ func TestLeftovers(t *testing.T) {
 
 // TestSome: sectors and names are left by chance, each one for itself.
 func TestSome(t *testing.T) {
-	long := strings.Repeat("x", sector) + strings.Repeat("y", sector)
+	long := strings.Repeat("x", sectorSize) + strings.Repeat("y", sectorSize)
 	lines := []string{
-		createA, syncD, fmt.Sprintf(`1 pwrite64(5</d/a>, "%s", %d, 0) = %[2]d`, long, 2*sector),
+		createA, syncD, fmt.Sprintf(`1 pwrite64(5</d/a>, "%s", %d, 0) = %[2]d`, long, 2*sectorSize),
 		`1 openat(AT_FDCWD</w>, "/d/b", O_RDWR|O_CREAT, 0600) = 7</d/b>`,
 	}
 	seen := map[string]bool{}

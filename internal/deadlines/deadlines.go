@@ -12,12 +12,12 @@ const SweepInterval = 5 * time.Millisecond
 // seen, so it rarely changes when most entries end in time. Set is not safe for
 // concurrent use: its owner's mutex guards it.
 type Set[V any] struct {
-	entries map[uint64]waiting[V]
+	entries map[uint64]entry[V]
 	timer   *time.Timer // calls the owner's overdue function
-	wake    time.Time   // when the timer fires; zero if it is not armed
+	wakeAt  time.Time   // when the timer fires; zero if it is not armed
 }
 
-type waiting[V any] struct {
+type entry[V any] struct {
 	deadline time.Time
 	value    V
 }
@@ -25,68 +25,68 @@ type waiting[V any] struct {
 // New returns an empty set. overdue is called on a goroutine of its own when
 // entries may be due, and must call Due.
 func New[V any](overdue func()) *Set[V] {
-	p := &Set[V]{entries: make(map[uint64]waiting[V])}
+	p := &Set[V]{entries: make(map[uint64]entry[V])}
 	p.timer = time.AfterFunc(time.Hour, overdue)
 	p.timer.Stop()
 	return p
 }
 
 // Add adds an entry; ids must be unique.
-func (p *Set[V]) Add(id uint64, deadline time.Time, v V) {
-	p.entries[id] = waiting[V]{deadline, v}
-	if p.wake.IsZero() || deadline.Before(p.wake) {
-		p.set(deadline)
+func (s *Set[V]) Add(id uint64, deadline time.Time, v V) {
+	s.entries[id] = entry[V]{deadline, v}
+	if s.wakeAt.IsZero() || deadline.Before(s.wakeAt) {
+		s.armTimer(deadline)
 	}
 }
 
 // Len is the number of entries.
-func (p *Set[V]) Len() int { return len(p.entries) }
+func (s *Set[V]) Len() int { return len(s.entries) }
 
 // Take removes an entry; false if it has ended already.
-func (p *Set[V]) Take(id uint64) (V, bool) {
-	w, ok := p.entries[id]
+func (s *Set[V]) Take(id uint64) (V, bool) {
+	w, ok := s.entries[id]
 	if ok {
-		delete(p.entries, id)
+		delete(s.entries, id)
 	}
 	return w.value, ok
 }
 
 // Due removes and returns overdue entries, and sets the timer for the rest.
-func (p *Set[V]) Due(now time.Time) []V {
-	var over []V
+func (s *Set[V]) Due(now time.Time) []V {
+	var overdue []V
 	var next time.Time
-	for id, w := range p.entries {
+	for id, w := range s.entries {
 		switch {
 		case !w.deadline.After(now):
-			over = append(over, w.value)
-			delete(p.entries, id)
+			overdue = append(overdue, w.value)
+			delete(s.entries, id)
 		case next.IsZero() || w.deadline.Before(next):
 			next = w.deadline
 		}
 	}
-	p.wake = time.Time{}
+	s.wakeAt = time.Time{}
 	if !next.IsZero() {
 		if soon := now.Add(SweepInterval); next.Before(soon) {
 			next = soon
 		}
-		p.set(next)
+		s.armTimer(next)
 	}
-	return over
+	return overdue
 }
 
 // Clear removes all entries and stops the timer.
-func (p *Set[V]) Clear() []V {
-	all := make([]V, 0, len(p.entries))
-	for _, w := range p.entries {
+func (s *Set[V]) Clear() []V {
+	all := make([]V, 0, len(s.entries))
+	for _, w := range s.entries {
 		all = append(all, w.value)
 	}
-	clear(p.entries)
-	p.timer.Stop()
-	p.wake = time.Time{}
+	clear(s.entries)
+	s.timer.Stop()
+	s.wakeAt = time.Time{}
 	return all
 }
 
-func (p *Set[V]) set(at time.Time) {
-	p.wake = at
-	p.timer.Reset(time.Until(at))
+func (s *Set[V]) armTimer(at time.Time) {
+	s.wakeAt = at
+	s.timer.Reset(time.Until(at))
 }

@@ -10,31 +10,31 @@ import (
 )
 
 const (
-	// maxSources bounds the memory, and the lines in one forgetAfter.
-	maxSources  = 1024
-	forgetAfter = time.Hour
+	// maxSources bounds the memory, and the lines in one resetInterval.
+	maxSources    = 1024
+	resetInterval = time.Hour
 )
 
 // Log logs refused connections. It is safe for concurrent use.
 type Log struct {
-	to *slog.Logger
+	logger *slog.Logger
 
-	mu    sync.Mutex
-	told  map[string]bool // hosts since began
-	began time.Time
+	mu          sync.Mutex
+	logged      map[string]bool // hosts since began
+	periodStart time.Time
 }
 
 // NewLog makes a log that writes to another one.
-func NewLog(to *slog.Logger) *Log { return &Log{to: to} }
+func NewLog(logger *slog.Logger) *Log { return &Log{logger: logger} }
 
 // Refused logs that a connection to a port was closed and why, unless its source has been logged.
-func (l *Log) Refused(port string, from net.Addr, why error) {
+func (l *Log) Refused(port string, from net.Addr, reason error) {
 	host, _, err := net.SplitHostPort(from.String())
 	if err != nil {
 		host = from.String()
 	}
 	if l.First(host) {
-		l.to.Info("connection rejected; further rejections from this host are counted but not logged", "port", port, "from", host, "error", why)
+		l.logger.Info("connection rejected; further rejections from this host are counted but not logged", "port", port, "from", host, "error", reason)
 	}
 }
 
@@ -42,12 +42,12 @@ func (l *Log) Refused(port string, from net.Addr, why error) {
 func (l *Log) First(source string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now := time.Now(); l.told == nil || now.Sub(l.began) > forgetAfter {
-		l.told, l.began = make(map[string]bool), now
+	if now := time.Now(); l.logged == nil || now.Sub(l.periodStart) > resetInterval {
+		l.logged, l.periodStart = make(map[string]bool), now
 	}
-	if l.told[source] || len(l.told) == maxSources {
+	if l.logged[source] || len(l.logged) == maxSources {
 		return false
 	}
-	l.told[source] = true
+	l.logged[source] = true
 	return true
 }

@@ -22,8 +22,8 @@ import (
 func Test(t *testing.T, f func(*testing.T)) {
 	t.Helper()
 	if raceDetector {
-		processors.one()
-		defer processors.all()
+		procs.acquire()
+		defer procs.release()
 	}
 	synctest.Test(t, f)
 }
@@ -32,37 +32,37 @@ func Test(t *testing.T, f func(*testing.T)) {
 type Clock struct{}
 
 // Monotonic implements raftfsm.Clock.
-func (Clock) Monotonic() time.Duration { return time.Since(began) }
+func (Clock) Monotonic() time.Duration { return time.Since(bubbleStart) }
 
 // Wall implements raftfsm.Clock.
 func (Clock) Wall() time.Time { return time.Now() }
 
-// began is when time begins in every bubble.
-var began = time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
+// bubbleStart is when time begins in every bubble.
+var bubbleStart = time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
 
-// processors are those of this process.
-var processors limit
+// procs are those of this process.
+var procs procsLimiter
 
-// limit keeps a process to one processor while anybody needs that. It is safe for
+// procsLimiter keeps a process to one processor while anybody needs that. It is safe for
 // concurrent use.
-type limit struct {
-	mu     sync.Mutex
-	users  int
-	before int
+type procsLimiter struct {
+	mu         sync.Mutex
+	users      int
+	savedProcs int
 }
 
-func (l *limit) one() {
+func (l *procsLimiter) acquire() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.users++; l.users == 1 {
-		l.before = runtime.GOMAXPROCS(1)
+		l.savedProcs = runtime.GOMAXPROCS(1)
 	}
 }
 
-func (l *limit) all() {
+func (l *procsLimiter) release() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.users--; l.users == 0 {
-		runtime.GOMAXPROCS(l.before)
+		runtime.GOMAXPROCS(l.savedProcs)
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// underWay bounds the packets on one stream in one direction: more, and the sender
+// maxPacketsInFlight bounds the packets on one stream in one direction: more, and the sender
 // waits, as it does for a full window.
-const underWay = 4096
+const maxPacketsInFlight = 4096
 
 // Wires make pipes on which what is sent takes a while. While one of the hosts is
 // paused nothing arrives and no pipe ends, as if its process had got SIGSTOP. While a
@@ -23,38 +23,38 @@ type Wires struct {
 	mark  []byte
 	done  sync.WaitGroup // two per pipe
 
-	mu     sync.Mutex
-	closed map[string]chan struct{} // by what is stopped; closed when it goes on
+	mu    sync.Mutex
+	gates map[string]chan struct{} // by what is stopped; closed when it goes on
 }
 
 // NewWires makes wires on which each packet takes what delay says; packets of one
 // stream stay in order. Streams whose first bytes are mark can be paused alone, see
 // PauseMarked; nil: none can.
 func NewWires(delay func() time.Duration, mark []byte) *Wires {
-	return &Wires{delay: delay, mark: mark, closed: make(map[string]chan struct{})}
+	return &Wires{delay: delay, mark: mark, gates: make(map[string]chan struct{})}
 }
 
 // Pause stops what a host sends and gets, or lets it go on.
-func (w *Wires) Pause(host string, stop bool) { w.stop("host "+host, stop) }
+func (w *Wires) Pause(host string, stop bool) { w.setBlocked("host "+host, stop) }
 
 // PauseMarked does so with a host's marked streams alone.
-func (w *Wires) PauseMarked(host string, stop bool) { w.stop("marked "+host, stop) }
+func (w *Wires) PauseMarked(host string, stop bool) { w.setBlocked("marked "+host, stop) }
 
 // Cut stops what a host sends to another one, or lets it through again; the other
 // direction works. What was sent meanwhile arrives then, if the stream is still open.
-func (w *Wires) Cut(from, to string, stop bool) { w.stop(link(from, to), stop) }
+func (w *Wires) Cut(from, to string, stop bool) { w.setBlocked(linkKey(from, to), stop) }
 
-func link(from, to string) string { return "link " + from + " > " + to }
+func linkKey(from, to string) string { return "link " + from + " > " + to }
 
-func (w *Wires) stop(what string, stop bool) {
+func (w *Wires) setBlocked(key string, stop bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch gate := w.closed[what]; {
+	switch gate := w.gates[key]; {
 	case stop && gate == nil:
-		w.closed[what] = make(chan struct{})
+		w.gates[key] = make(chan struct{})
 	case !stop && gate != nil:
 		close(gate)
-		delete(w.closed, what)
+		delete(w.gates, key)
 	}
 }
 
@@ -62,31 +62,31 @@ func (w *Wires) stop(what string, stop bool) {
 func (w *Wires) Resume() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, gate := range w.closed {
+	for _, gate := range w.gates {
 		close(gate)
 	}
-	clear(w.closed)
+	clear(w.gates)
 }
 
 // Wait waits until all pipes are closed.
 func (w *Wires) Wait() { w.done.Wait() }
 
 // gate is closed when what is stopped goes on; nil: it is not stopped.
-func (w *Wires) gate(what string) <-chan struct{} {
+func (w *Wires) gate(key string) <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if g := w.closed[what]; g != nil {
+	if g := w.gates[key]; g != nil {
 		return g
 	}
 	return nil
 }
 
-// shake waits until two hosts hear each other, which a new stream needs.
-func (w *Wires) shake(ctx context.Context, from, to string) error {
+// waitConnectable waits until two hosts hear each other, which a new stream needs.
+func (w *Wires) waitConnectable(ctx context.Context, from, to string) error {
 	if w == nil {
 		return nil
 	}
-	for _, what := range []string{link(from, to), link(to, from)} {
+	for _, what := range []string{linkKey(from, to), linkKey(to, from)} {
 		if gate := w.gate(what); gate != nil {
 			select {
 			case <-gate:
@@ -105,15 +105,15 @@ func (w *Wires) pipe(from, to string) (near, far net.Conn) {
 	}
 	near, inner := net.Pipe()
 	outer, far := net.Pipe()
-	s := &stream{wires: w, hosts: []string{from, to}}
-	w.done.Go(func() { s.carry(inner, outer, link(from, to)) })
-	w.done.Go(func() { s.carry(outer, inner, link(to, from)) })
+	s := &stream{links: w, hosts: []string{from, to}}
+	w.done.Go(func() { s.forward(inner, outer, linkKey(from, to)) })
+	w.done.Go(func() { s.forward(outer, inner, linkKey(to, from)) })
 	return near, far
 }
 
 // stream is one pipe, in both directions.
 type stream struct {
-	wires  *Wires
+	links  *Wires
 	hosts  []string
 	marked atomic.Bool
 }
@@ -124,16 +124,16 @@ type packet struct {
 	due  time.Time
 }
 
-// carry moves what comes in at one end to the other until either is closed.
-func (s *stream) carry(in, out net.Conn, direction string) {
-	packets := make(chan packet, underWay)
+// forward moves what comes in at one end to the other until either is closed.
+func (s *stream) forward(in, out net.Conn, direction string) {
+	packets := make(chan packet, maxPacketsInFlight)
 	go s.read(in, packets)
 	for p := range packets {
-		if s.wires.mark != nil && bytes.HasPrefix(p.data, s.wires.mark) {
+		if s.links.mark != nil && bytes.HasPrefix(p.data, s.links.mark) {
 			s.marked.Store(true)
 		}
 		<-time.After(time.Until(p.due))
-		s.wait(direction)
+		s.waitUnblocked(direction)
 		if _, err := out.Write(p.data); err != nil {
 			break
 		}
@@ -150,7 +150,7 @@ func (s *stream) read(in net.Conn, packets chan<- packet) {
 	for {
 		n, err := in.Read(buffer)
 		if n > 0 {
-			packets <- packet{bytes.Clone(buffer[:n]), time.Now().Add(s.wires.delay())}
+			packets <- packet{bytes.Clone(buffer[:n]), time.Now().Add(s.links.delay())}
 		}
 		if err != nil {
 			return
@@ -158,16 +158,16 @@ func (s *stream) read(in net.Conn, packets chan<- packet) {
 	}
 }
 
-// wait waits until neither host is paused and the direction is not cut.
-func (s *stream) wait(direction string) {
-	if gate := s.wires.gate(direction); gate != nil {
+// waitUnblocked waits until neither host is paused and the direction is not cut.
+func (s *stream) waitUnblocked(direction string) {
+	if gate := s.links.gate(direction); gate != nil {
 		<-gate
 	}
 	for _, host := range s.hosts {
-		if gate := s.wires.gate("host " + host); gate != nil {
+		if gate := s.links.gate("host " + host); gate != nil {
 			<-gate
 		}
-		if gate := s.wires.gate("marked " + host); gate != nil && s.marked.Load() {
+		if gate := s.links.gate("marked " + host); gate != nil && s.marked.Load() {
 			<-gate
 		}
 	}

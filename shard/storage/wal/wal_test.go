@@ -64,7 +64,7 @@ func (l *life) open() {
 	check(l.t, err)
 	l.j = j
 	for shard := range testShards {
-		got := read(l.t, j.Log(shard))
+		got := readEntry(l.t, j.Log(shard))
 		at := slices.IndexFunc(l.known[shard], func(s state) bool { return s.first == got.first && slices.Equal(s.terms, got.terms) })
 		if at < 0 {
 			l.t.Fatalf("shard %d has %v; what may be left is %v", shard, got, l.known[shard])
@@ -73,7 +73,7 @@ func (l *life) open() {
 	}
 }
 
-func read(t *testing.T, log *wal.Log) (s state) {
+func readEntry(t *testing.T, log *wal.Log) (s state) {
 	t.Helper()
 	first, err := log.FirstIndex()
 	check(t, err)

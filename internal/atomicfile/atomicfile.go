@@ -64,14 +64,14 @@ func writeSynced(path string, data []byte) error {
 // MakeDir creates a directory, and missing ones above it. One that exists is synced all the
 // same: a crash may have come before its name was durable. The path must be clean.
 func MakeDir(path string) error {
-	above := filepath.Dir(path)
-	if _, err := os.Stat(above); errors.Is(err, fs.ErrNotExist) {
-		if err := MakeDir(above); err != nil {
+	parent := filepath.Dir(path)
+	if _, err := os.Stat(parent); errors.Is(err, fs.ErrNotExist) {
+		if err := MakeDir(parent); err != nil {
 			return err
 		}
 	}
 	if err := os.Mkdir(path, DirMode); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return platform.SyncDir(above)
+	return platform.SyncDir(parent)
 }

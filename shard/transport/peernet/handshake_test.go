@@ -21,23 +21,23 @@ func TestGreetingIsJudged(t *testing.T) {
 		b := open(t, n, "b")
 		defer b.shut()
 		tests := []struct {
-			g    greeting
+			g    handshake
 			want string
 		}{
-			{greeting{cluster: testCluster, target: "b"}, ""},
-			{greeting{format: format.First, cluster: testCluster, target: "b"}, ""},
-			{greeting{format: format.Newest + 1, cluster: testCluster, target: "b"}, "older version"},
-			{greeting{cluster: testCluster, target: "b", self: "a.1"}, ""},
-			{greeting{cluster: strings.Repeat("b2", clusterLen), target: "b"}, "another cluster"},
-			{greeting{cluster: testCluster, target: "c"}, "a different node responds"},
-			{greeting{cluster: testCluster, target: "b.2"}, "a different node responds"},
+			{handshake{cluster: testCluster, target: "b"}, ""},
+			{handshake{format: format.First, cluster: testCluster, target: "b"}, ""},
+			{handshake{format: format.Newest + 1, cluster: testCluster, target: "b"}, "older version"},
+			{handshake{cluster: testCluster, target: "b", self: "a.1"}, ""},
+			{handshake{cluster: strings.Repeat("b2", clusterIDLen), target: "b"}, "another cluster"},
+			{handshake{cluster: testCluster, target: "c"}, "a different node responds"},
+			{handshake{cluster: testCluster, target: "b.2"}, "a different node responds"},
 		}
 		for _, tt := range tests {
 			if tt.g.format == 0 {
 				tt.g.format = format.Newest
 			}
 			c := dialTo(t, n, "b")
-			_, err := greet(c, tt.g, time.Now().Add(time.Second))
+			_, err := clientHandshake(c, tt.g, time.Now().Add(time.Second))
 			if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
 				t.Errorf("%+v: %v, want %q", tt.g, err, tt.want)
 			}
@@ -47,7 +47,7 @@ func TestGreetingIsJudged(t *testing.T) {
 }
 
 func TestGreetingFixtures(t *testing.T) {
-	want := greeting{format: format.Newest, purpose: Snapshots, shard: 3, cluster: testCluster, target: "n1.12345678", self: "n2"}
+	want := handshake{format: format.Newest, purpose: Snapshots, shard: 3, cluster: testCluster, target: "n1.12345678", self: "n2"}
 	write := func() []byte {
 		b, err := want.encode()
 		check(t, err)
@@ -55,7 +55,7 @@ func TestGreetingFixtures(t *testing.T) {
 	}
 	formattest.Fixtures(t, "greeting", write, func(t *testing.T, written format.Version, b []byte) {
 		want.format = written
-		if got, err := readGreeting(bytes.NewReader(b[len(Magic):])); err != nil || got != want {
+		if got, err := readHandshake(bytes.NewReader(b[len(Magic):])); err != nil || got != want {
 			t.Errorf("%+v, %v", got, err)
 		}
 	})
@@ -70,23 +70,23 @@ func dialTo(t *testing.T, n *memnet.Network, addr string) net.Conn {
 }
 
 func FuzzGreeting(f *testing.F) {
-	good, _ := greeting{shard: 3, cluster: testCluster, target: "n1.12345678", self: "n2"}.encode()
+	good, _ := handshake{shard: 3, cluster: testCluster, target: "n1.12345678", self: "n2"}.encode()
 	f.Add(good)
 	f.Add(good[:20])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if !bytes.HasPrefix(b, []byte(Magic)) {
 			return
 		}
-		var g greeting
+		var g handshake
 		var err error
 		// A greeting has two names of at most 255 bytes.
-		fuzzing.InProportion(t, b, 0, 32<<10, func() { g, err = readGreeting(bytes.NewReader(b[len(Magic):])) })
+		fuzzing.InProportion(t, b, 0, 32<<10, func() { g, err = readHandshake(bytes.NewReader(b[len(Magic):])) })
 		if err != nil {
 			return
 		}
 		again, err := g.encode()
 		check(t, err)
-		if back, err := readGreeting(bytes.NewReader(again[len(Magic):])); err != nil || back != g {
+		if back, err := readHandshake(bytes.NewReader(again[len(Magic):])); err != nil || back != g {
 			t.Fatalf("%+v became %+v: %v", g, back, err)
 		}
 	})
@@ -97,8 +97,8 @@ func FuzzGreeting(f *testing.F) {
 func TestLivesOfANode(t *testing.T) {
 	e := New(Config{Cluster: testCluster, Self: "b.2", Newest: format.Newest})
 	defer e.Close()
-	for target, want := range map[string]verdict{"b": welcome, "b.2": welcome, "b.1": otherNode, "": otherNode} {
-		if got := e.judge(nil, greeting{format: format.First, cluster: testCluster, target: target}); got != want {
+	for target, want := range map[string]handshakeReply{"b": replyAccepted, "b.2": replyAccepted, "b.1": replyWrongNode, "": replyWrongNode} {
+		if got := e.validateHandshake(nil, handshake{format: format.First, cluster: testCluster, target: target}); got != want {
 			t.Errorf("%q: %d, want %d", target, got, want)
 		}
 	}

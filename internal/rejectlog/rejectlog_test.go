@@ -35,7 +35,7 @@ func TestOneLineForEachSource(t *testing.T) {
 			log.Refused("peer", from(host, 1), why)
 		}
 		lines(maxSources - 1)
-		time.Sleep(forgetAfter + 1)
+		time.Sleep(resetInterval + 1)
 		log.Refused("peer", from(1, 1), why)
 		lines(1)
 	})
