@@ -1,5 +1,5 @@
-// Package atomicfile writes small files and makes directories that survive a power failure:
-// afterwards there is what was before or what was written, never a mixture.
+// Package atomicfile writes small files atomically and creates directories durably. After a power failure, a file
+// has either its old or its new content, never a mixture.
 package atomicfile
 
 import (
@@ -11,21 +11,21 @@ import (
 	"stockade/internal/platform"
 )
 
-// Only the owner may read: there is the secret of the cluster's hashes, and what
-// customers bought.
+// FileMode and DirMode give access only to the owner, because the data includes the secret key of the cluster's
+// hashes and customers' purchases.
 const (
 	FileMode = 0o600
 	DirMode  = 0o700
 )
 
-// MaxFile bounds the files that ReadFile reads. A cluster of a thousand nodes needs some
-// hundred KB.
+// MaxFileSize limits the files that ReadFile reads, in bytes. The configuration of a cluster with a thousand nodes
+// takes a few hundred KB.
 const MaxFile = 1 << 20
 
-// ErrTooLong: a file is longer than MaxFile.
+// ErrTooLong is returned by ReadFile for a file that is larger than MaxFileSize.
 var ErrTooLong = errors.New("the file exceeds the maximum size")
 
-// ReadFile reads a file of at most MaxFile bytes.
+// ReadFile reads a file of at most MaxFileSize bytes.
 func ReadFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err == nil && info.Size() > MaxFile {
@@ -37,7 +37,7 @@ func ReadFile(path string) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// WriteFile writes or replaces a file.
+// WriteFile atomically and durably creates or replaces a file.
 func WriteFile(path string, data []byte) error {
 	tmp := path + ".tmp"
 	if err := writeSynced(tmp, data); err != nil {
@@ -61,8 +61,8 @@ func writeSynced(path string, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// MakeDir creates a directory, and missing ones above it. One that exists is synced all the
-// same: a crash may have come before its name was durable. The path must be clean.
+// MakeDir durably creates a directory and any missing parents. It fsyncs the parent even if the directory exists,
+// because a crash may have occurred before its name was durable. The path must be clean.
 func MakeDir(path string) error {
 	parent := filepath.Dir(path)
 	if _, err := os.Stat(parent); errors.Is(err, fs.ErrNotExist) {

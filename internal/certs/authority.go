@@ -21,34 +21,35 @@ import (
 )
 
 const (
-	// authorityKeyFile has the key of the newest authority, and its certificate.
+	// authorityKeyFile holds the private key and the certificate of the newest CA.
 	authorityKeyFile  = "ca.key"
 	authorityLifetime = 10 * 365 * 24 * time.Hour
-	// clockSkewAllowance is how long before it is made a certificate is valid, for clocks that are behind.
+	// clockSkewAllowance is how far a certificate's validity is backdated, for machines whose clocks are behind.
 	clockSkewAllowance = time.Hour
 )
 
-// AnyNode is the name of a certificate for all nodes, for where all have the same files.
+// AnyNode is the member name of a wildcard certificate, for deployments in which all nodes share the same files.
 const (
 	AnyNode    = "*"
-	anyNodeDir = "nodes" // of its directory
+	anyNodeDir = "nodes" // directory name for the AnyNode certificate
 )
 
-// Member is a node or a router that a certificate is for.
+// Member describes the node or router for which a certificate is issued.
 type Member struct {
 	Name      string
 	Router    bool
-	Addresses []string // host names and IP addresses by which clients know it
+	Addresses []string // host names and IP addresses that clients use to reach it
 }
 
-// Authority is a directory with a cluster's authority, and a directory for each member, as Open takes it.
+// Authority manages a directory that holds a cluster's certificate authority (CA). Each member has a subdirectory
+// in the layout that Open expects.
 type Authority struct {
 	dir        string
 	cert       tls.Certificate
-	trustedPEM []byte // authorityFile
+	trustedPEM []byte // content of authorityFile
 }
 
-// OpenAuthority opens a directory, and makes an authority if there is none.
+// OpenAuthority opens the CA in dir, and creates one if there is none.
 func OpenAuthority(dir string) (*Authority, error) {
 	a := &Authority{dir: filepath.Clean(dir)}
 	files, err := readFiles(a.dir, authorityKeyFile, authorityFile)
@@ -62,7 +63,8 @@ func OpenAuthority(dir string) (*Authority, error) {
 		return nil, err
 	}
 	a.trustedPEM = files[1]
-	if a.cert, err = tls.X509KeyPair(files[0], files[0]); err != nil {
+	a.cert, err = tls.X509KeyPair(files[0], files[0])
+	if err != nil {
 		return nil, fmt.Errorf("%s must contain a key and its certificate: %w", filepath.Join(a.dir, authorityKeyFile), err)
 	}
 	if own := encodePEM("CERTIFICATE", a.cert.Leaf.Raw); !bytes.Contains(a.trustedPEM, own) { // Renew was interrupted
@@ -71,8 +73,8 @@ func OpenAuthority(dir string) (*Authority, error) {
 	return a, nil
 }
 
-// Renew makes another authority, which makes certificates from now on. The old one is still trusted, by
-// the members too, until Forget.
+// Renew creates a new CA, which issues all later certificates. The members continue to trust the previous CAs until
+// DistrustOldCAs is called.
 func (a *Authority) Renew() error {
 	now := time.Now()
 	cert, key, err := createCertificate(&x509.Certificate{
@@ -89,14 +91,15 @@ func (a *Authority) Renew() error {
 	if err != nil {
 		return err
 	}
-	if a.cert, err = tls.X509KeyPair(cert, key); err != nil {
+	a.cert, err = tls.X509KeyPair(cert, key)
+	if err != nil {
 		return err
 	}
 	return a.writeTrustedCAs(append(cert, a.trustedPEM...))
 }
 
-// Forget stops trusting all authorities but the newest. It refuses while a member has a certificate of
-// another one.
+// DistrustOldCAs removes all CAs except the newest from the trusted set. It returns an error if a member still has
+// a certificate from an older CA.
 func (a *Authority) Forget() error {
 	members, err := a.Members()
 	if err != nil {
@@ -114,7 +117,7 @@ func (a *Authority) Forget() error {
 	return a.writeTrustedCAs(encodePEM("CERTIFICATE", a.cert.Leaf.Raw))
 }
 
-// writeTrustedCAs writes the authorities that are trusted, here and for the members.
+// writeTrustedCAs writes the trusted CA certificates to the authority's directory and to each member's directory.
 func (a *Authority) writeTrustedCAs(trustedPEM []byte) error {
 	members, err := a.Members()
 	if err != nil {
@@ -129,7 +132,7 @@ func (a *Authority) writeTrustedCAs(trustedPEM []byte) error {
 	return nil
 }
 
-// Members are the directories of the members that have certificates.
+// MemberDirs returns the directories of the members that have certificates.
 func (a *Authority) Members() ([]string, error) {
 	found, err := filepath.Glob(filepath.Join(a.dir, "*", certFile))
 	for i := range found {
@@ -138,7 +141,7 @@ func (a *Authority) Members() ([]string, error) {
 	return found, err
 }
 
-// Make makes the certificate of a member, or replaces it, and returns its directory.
+// Issue creates or replaces the certificate of a member, and returns the member's directory.
 func (a *Authority) Make(m Member, lifetime time.Duration) (dir string, err error) {
 	suffix := nodeSuffix
 	if m.Router {
@@ -160,7 +163,7 @@ func (a *Authority) Make(m Member, lifetime time.Duration) (dir string, err erro
 	return dir, a.signAndWrite(dir, cert, lifetime)
 }
 
-// Dir is the directory of a member.
+// Dir returns the directory of a member.
 func (a *Authority) Dir(m Member) string {
 	if m.Name == AnyNode {
 		return filepath.Join(a.dir, anyNodeDir)
@@ -168,7 +171,7 @@ func (a *Authority) Dir(m Member) string {
 	return filepath.Join(a.dir, m.Name)
 }
 
-// MakeAgain replaces the certificate in a member's directory by a new one for the same names.
+// Reissue replaces the certificate in a member's directory with a new one for the same names.
 func (a *Authority) MakeAgain(dir string, lifetime time.Duration) error {
 	text, err := os.ReadFile(filepath.Join(dir, certFile))
 	if err != nil {
@@ -178,10 +181,11 @@ func (a *Authority) MakeAgain(dir string, lifetime time.Duration) error {
 	if err != nil {
 		return fmt.Errorf("%s in %s: %w", certFile, dir, err)
 	}
-	return a.signAndWrite(dir, &x509.Certificate{Subject: old[0].Subject, DNSNames: old[0].DNSNames, IPAddresses: old[0].IPAddresses}, lifetime)
+	template := &x509.Certificate{Subject: old[0].Subject, DNSNames: old[0].DNSNames, IPAddresses: old[0].IPAddresses}
+	return a.signAndWrite(dir, template, lifetime)
 }
 
-// signAndWrite signs a certificate for a member and writes the files of its directory.
+// signAndWrite issues a certificate from the template cert, and writes it to dir with its key and the trusted CAs.
 func (a *Authority) signAndWrite(dir string, cert *x509.Certificate, lifetime time.Duration) error {
 	now := time.Now()
 	cert.NotBefore, cert.NotAfter = now.Add(-clockSkewAllowance), now.Add(lifetime)
@@ -205,7 +209,8 @@ func (a *Authority) signAndWrite(dir string, cert *x509.Certificate, lifetime ti
 	return nil
 }
 
-// createCertificate makes a key and a certificate for it, signed by an authority, or by itself if that is nil.
+// createCertificate generates a key and a certificate for it, signed by ca. If ca is nil, the certificate is
+// self-signed.
 func createCertificate(cert *x509.Certificate, ca *tls.Certificate) (certPEM, keyPEM []byte, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

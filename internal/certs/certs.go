@@ -1,18 +1,18 @@
-// Package certs has the certificates of a cluster: it makes and loads them, and secures connections
-// with them. No other package knows crypto/x509.
+// Package certs creates and loads the TLS certificates of a cluster, and secures connections with them. It is the
+// only package that uses crypto/x509.
 //
-// A directory has the certificates of one process:
+// A directory holds the certificates of one process:
 //
-//	ca.crt              the cluster's authorities: one, or two while one replaces the other
+//	ca.crt              the cluster's certificate authority (CA), or two CAs during a rotation
 //	tls.crt, tls.key    the certificate of this node or router
-//	http.crt, http.key  optional: another one for the names under which clients know the HTTP ports,
-//	                    such as one of a public authority
+//	http.crt, http.key  an optional certificate for the names by which clients reach the HTTP ports,
+//	                    for example from a public CA
 //
-// Between nodes both sides prove who they are. The certificate of node a is valid for the name
-// a.node.stockade, that of router r for r.router.stockade; a node connects to a name and not to an
-// address. Both are also valid for the addresses that clients use.
+// Connections between nodes use mutual TLS. The certificate of node a is valid for the name a.node.stockade, and
+// that of router r for r.router.stockade. A node verifies the name of its peer, and not the address. Both kinds of
+// certificate are also valid for the addresses that clients use.
 //
-// Files are read again when they change (Reload). Connections that are open stay.
+// Reload reads the files again if they have changed. Open connections are not affected.
 package certs
 
 import (
@@ -35,7 +35,7 @@ import (
 	"stockade/internal/peekconn"
 )
 
-// The files of a directory.
+// These are the files in a certificate directory.
 const (
 	authorityFile = "ca.crt"
 	certFile      = "tls.crt"
@@ -44,44 +44,44 @@ const (
 	httpKeyFile   = "http.key"
 )
 
-// The kinds of members, as their certificates name them.
+// These suffixes of the name in a certificate distinguish nodes from routers.
 const (
 	nodeSuffix   = ".node.stockade"
 	routerSuffix = ".router.stockade"
 )
 
-// Certs are the certificates of a node or a router. All methods are safe for concurrent use, but for
-// Reload.
+// Certs holds the certificates of a node or a router. All methods are safe for concurrent use, except that Reload
+// must not run concurrently with itself.
 type Certs struct {
 	dir string
-	// allowPlaintext has connections without TLS accepted too, and tried; see Open.
+	// allowPlaintext permits connections without TLS. See Open.
 	allowPlaintext bool
 	current        atomic.Pointer[certSet]
 }
 
-// certSet is what the files had when they were read.
+// certSet is the parsed content of a certificate directory at one point in time.
 type certSet struct {
-	rawFiles       []byte // all of them, to notice changes
+	rawFiles       []byte // all files concatenated, to detect changes
 	earliestExpiry time.Time
 	roots          *x509.CertPool
 	own            tls.Certificate
 	serverConfigs  [numPortKinds]*tls.Config
 }
 
-// Kind is what a port is for.
+// PortKind selects the TLS configuration for a listening port.
 type Kind uint8
 
 const (
-	// Peers are other nodes and routers, which must have a certificate of the cluster.
+	// PeerPort is for other nodes and routers, which must present a certificate from the cluster's CA.
 	Peers Kind = iota
-	// HTTP is for clients, which may have one.
+	// HTTPPort is for API clients, for which a certificate is optional.
 	HTTP
 
 	numPortKinds
 )
 
-// Open reads a directory. With plain, connections without TLS are accepted too, and tried with nodes
-// that don't know TLS yet.
+// Open loads the certificates in dir. If allowPlaintext is true, the process also accepts connections without TLS,
+// and falls back to plaintext when it dials a node that does not use TLS yet.
 func Open(dir string, allowPlaintext bool) (*Certs, error) {
 	c := &Certs{dir: dir, allowPlaintext: allowPlaintext}
 	if _, err := c.Reload(); err != nil {
@@ -90,22 +90,27 @@ func Open(dir string, allowPlaintext bool) (*Certs, error) {
 	return c, nil
 }
 
-// Plain reports whether connections without TLS are accepted too.
+// AllowsPlaintext reports whether connections without TLS are accepted too. It returns false if c is nil.
 func (c *Certs) Plain() bool { return c != nil && c.allowPlaintext }
 
-// Ends is when the first of the certificates ends.
+// EarliestExpiry returns the time at which the first of the certificates expires.
 func (c *Certs) Ends() time.Time { return c.current.Load().earliestExpiry }
 
-// ErrEnded says what to do when Ended.
+// ErrExpired tells the operator what to do about an error for which IsExpiredError returns true.
 var ErrEnded = errors.New("a certificate has expired, or this machine's clock is wrong: create new certificates with stockade certs create, and copy them to each machine")
 
-// Ended reports whether an error is that of a certificate whose time is over.
+// IsExpiredError reports whether err was caused by an expired certificate.
 func Ended(err error) bool {
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
-	return ok && invalid.Reason == x509.Expired || err != nil && strings.HasSuffix(err.Error(), "tls: expired certificate") // what the other side says has no type
+	if ok && invalid.Reason == x509.Expired {
+		return true
+	}
+	// An alert from the peer has no exported type, so it can only be recognized by its text.
+	return err != nil && strings.HasSuffix(err.Error(), "tls: expired certificate")
 }
 
-// Covers returns an error if clients of the HTTP ports would not trust a host name or IP address.
+// VerifyHostname returns an error if no certificate of the HTTP ports is valid for the host name or IP address. It
+// returns nil if c is nil.
 func (c *Certs) Covers(host string) (err error) {
 	if c == nil {
 		return nil
@@ -118,8 +123,8 @@ func (c *Certs) Covers(host string) (err error) {
 	return err
 }
 
-// Reload reads the files again, and reports whether they have changed. After an error the certificates
-// stay as they are: a file may just be written.
+// Reload reads the files again, and reports whether they have changed. After an error the previous certificates
+// stay in use, because a file may be only partly written.
 func (c *Certs) Reload() (changed bool, err error) {
 	files, err := readFiles(c.dir, authorityFile, certFile, keyFile, httpCertFile, httpKeyFile)
 	if err != nil {
@@ -137,14 +142,15 @@ func (c *Certs) Reload() (changed bool, err error) {
 	return true, nil
 }
 
-// load sets everything from the files, in the order of Reload.
+// load initializes l from the contents of the files, which are in the order in which Reload reads them.
 func (l *certSet) load(files [][]byte) error {
 	authorities, err := parseCertificates(files[0])
 	if err != nil {
 		return fmt.Errorf("%s: %w", authorityFile, err)
 	}
 	l.roots = newCertPool(authorities)
-	if l.own, err = parseKeyPair(files[1:3], certFile, keyFile); err != nil {
+	l.own, err = parseKeyPair(files[1:3], certFile, keyFile)
+	if err != nil {
 		return err
 	}
 	if err := verifyChain(l.own, l.roots); Ended(err) {
@@ -159,37 +165,40 @@ func (l *certSet) load(files [][]byte) error {
 		if err != nil {
 			return err
 		}
-		all, presented = append(all, public.Leaf), append(presented, public)
+		all = append(all, public.Leaf)
+		presented = append(presented, public)
 	}
 	l.earliestExpiry = slices.MinFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 	l.serverConfigs = [numPortKinds]*tls.Config{
 		Peers: l.tlsConfig(func(t *tls.Config) { t.ClientAuth = tls.RequireAndVerifyClientCert }),
 		HTTP: l.tlsConfig(func(t *tls.Config) {
-			// Of several certificates the first one that is valid for the name is presented, else the first.
+			// The server presents the first certificate that is valid for the requested name, or else the first
+			// one.
 			t.Certificates = presented
-			t.ClientAuth, t.MinVersion = tls.VerifyClientCertIfGiven, tls.VersionTLS12
+			t.ClientAuth = tls.VerifyClientCertIfGiven
+			t.MinVersion = tls.VersionTLS12
 			t.NextProtos = []string{"h2", "http/1.1"}
 		}),
 	}
 	return nil
 }
 
-// tlsConfig is what all connections of a member have in common, with a change.
+// tlsConfig returns the TLS configuration that all connections share, after change has adjusted it.
 func (l *certSet) tlsConfig(change func(*tls.Config)) *tls.Config {
 	t := &tls.Config{
 		Certificates: []tls.Certificate{l.own}, RootCAs: l.roots, ClientCAs: l.roots,
 		MinVersion: tls.VersionTLS13,
-		// A session that is resumed would count as proven by an authority that is no longer trusted.
+		// A resumed session could have been authenticated by a CA that is no longer trusted.
 		SessionTicketsDisabled: true,
-		// Small records would be one system call each.
+		// Small records would cost one system call each.
 		DynamicRecordSizingDisabled: true,
 	}
 	change(t)
 	return t
 }
 
-// ForClient is the configuration for programs that use the API. They trust the authorities in the
-// directory and those of this machine. If there is a certificate, the client presents it.
+// ClientTLSConfig returns the TLS configuration for an API client. The client trusts the CAs in dir and the
+// system's CAs. If dir has a certificate, the client presents it.
 func ForClient(dir string) (*tls.Config, error) {
 	files, err := readFiles(dir, authorityFile, certFile, keyFile)
 	if err != nil {
@@ -201,7 +210,7 @@ func ForClient(dir string) (*tls.Config, error) {
 	}
 	roots, err := x509.SystemCertPool()
 	if err != nil {
-		roots = x509.NewCertPool() // this machine has none
+		roots = x509.NewCertPool() // This machine has no system CAs.
 	}
 	for _, a := range authorities {
 		roots.AddCert(a)
@@ -218,8 +227,8 @@ func ForClient(dir string) (*tls.Config, error) {
 	return t, nil
 }
 
-// CheckNode tells why the process that has dialled a connection may not call itself the node. Without
-// TLS it may.
+// CheckNode returns an error if the peer that dialed c has a certificate that is not valid for the given node. It
+// returns nil for a connection without TLS.
 func CheckNode(c net.Conn, node string) error {
 	t, ok := c.(*tls.Conn)
 	if !ok {
@@ -228,7 +237,7 @@ func CheckNode(c net.Conn, node string) error {
 	return t.ConnectionState().PeerCertificates[0].VerifyHostname(node + nodeSuffix)
 }
 
-// Unproven reports whether a connection came without TLS to a port that has certificates.
+// IsUnauthenticated reports whether c is a plaintext connection to a port that has certificates.
 func Unproven(c net.Conn) bool {
 	_, plain := c.(*peekconn.Conn)
 	return plain
@@ -236,8 +245,8 @@ func Unproven(c net.Conn) bool {
 
 var errWorldReadable = errors.New("the file is world-readable: run chmod 600 on it")
 
-// readFiles reads files of a directory. Only the first one must be there. Keys must not be readable by
-// everybody; by a group they may, because Kubernetes mounts secrets so.
+// readFiles reads the named files from dir. Only the first file must exist. Key files must not be world-readable.
+// They may be group-readable, because Kubernetes mounts secrets that way.
 func readFiles(dir string, names ...string) (files [][]byte, err error) {
 	for i, name := range names {
 		path := filepath.Join(dir, name)
@@ -247,7 +256,8 @@ func readFiles(dir string, names ...string) (files [][]byte, err error) {
 		}
 		if err == nil && len(b) > 0 && strings.HasSuffix(name, ".key") {
 			info, statErr := os.Stat(path)
-			if err = statErr; err == nil && info.Mode().Perm()&0o007 != 0 {
+			err = statErr
+			if err == nil && info.Mode().Perm()&0o007 != 0 {
 				err = fmt.Errorf("%s: %w", path, errWorldReadable)
 			}
 		}
@@ -259,7 +269,7 @@ func readFiles(dir string, names ...string) (files [][]byte, err error) {
 	return files, nil
 }
 
-// parseKeyPair is the certificate in the first file, with its key in the second one.
+// parseKeyPair parses the certificate in files[0] and its key in files[1]. The names are used in error messages.
 func parseKeyPair(files [][]byte, names ...string) (tls.Certificate, error) {
 	for i, name := range names {
 		if len(files[i]) == 0 {
@@ -273,7 +283,7 @@ func parseKeyPair(files [][]byte, names ...string) (tls.Certificate, error) {
 	return pair, err
 }
 
-// parseCertificates reads the certificates of a file, at least one.
+// parseCertificates parses all PEM certificates in text. It returns an error if there are none.
 func parseCertificates(text []byte) (all []*x509.Certificate, err error) {
 	for {
 		var block *pem.Block
@@ -301,7 +311,8 @@ func newCertPool(all []*x509.Certificate) *x509.CertPool {
 	return pool
 }
 
-// verifyChain checks that a certificate is one of the authorities', for both sides of a connection.
+// verifyChain checks that a certificate was issued by one of the roots, and is valid for both server and client
+// authentication.
 func verifyChain(own tls.Certificate, roots *x509.CertPool) error {
 	intermediates := x509.NewCertPool()
 	for _, der := range own.Certificate[1:] {
@@ -312,7 +323,8 @@ func verifyChain(own tls.Certificate, roots *x509.CertPool) error {
 		intermediates.AddCert(cert)
 	}
 	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		_, err := own.Leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{use}})
+		opts := x509.VerifyOptions{Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{use}}
+		_, err := own.Leaf.Verify(opts)
 		if err != nil {
 			return err
 		}

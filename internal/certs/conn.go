@@ -16,38 +16,41 @@ import (
 )
 
 const (
-	// handshakeTimeout bounds how long a connection may take to say who it is.
+	// handshakeTimeout limits the time for the TLS handshake of an incoming connection.
 	handshakeTimeout = 5 * time.Second
 
-	// maxPendingHandshakes bounds the connections of a port that have not said yet who they are. It is large,
-	// because everybody is refused when it is reached. Each takes 8 KB, and 40 KB if it sends maxHandshakeBytes.
+	// maxPendingHandshakes limits the concurrent handshakes on one port. The limit is high, because legitimate
+	// clients are also rejected when it is reached. Each handshake uses 8 KB of memory, or 40 KB if the client
+	// sends maxHandshakeBytes.
 	maxPendingHandshakes = 4096
 
-	// maxHandshakeBytes limits what a client may send before its handshake is over. With a certificate of ours it
-	// sends 2.1 KiB, with a chain of three whose RSA keys have 4,096 bits 6.6 KiB.
+	// maxHandshakeBytes limits how much a client may send during its handshake. A client with a certificate from
+	// this package sends 2.1 KiB. One with a chain of three 4,096-bit RSA certificates sends 6.6 KiB.
 	maxHandshakeBytes = 16 << 10
 
-	// tlsHandshakeByte is the first byte of a client that speaks TLS. Neither HTTP nor package peernet has it.
+	// tlsHandshakeByte is the first byte that a TLS client sends. Neither HTTP nor package peernet starts with it.
 	tlsHandshakeByte = 0x16
 
-	// tlsRequiredResponse tells clients of HTTP what is wrong.
+	// tlsRequiredResponse is sent to a client that uses plain HTTP on a TLS port.
 	tlsRequiredResponse = "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port requires TLS: use https://\n"
 )
 
 var (
-	// ErrPlain is returned by Secure when the node does not know TLS, and may be talked to without.
+	// ErrPeerWithoutTLS is returned by ClientHandshake if the node does not use TLS and plaintext is allowed. The
+	// caller should dial again without TLS.
 	ErrPlain = errors.New("the node does not use TLS")
 
-	// ErrSilent is why a connection was closed that did not get as far as a certificate: load balancers
-	// make such ones to see whether there is a port.
+	// ErrNoHandshake is the rejection reason for a connection that closed or timed out before it completed a
+	// handshake. The health checks of load balancers cause such connections.
 	ErrSilent = errors.New("the connection closed or timed out before the handshake")
 
-	// ErrBusy is why a connection was closed at once.
+	// ErrTooManyHandshakes is the rejection reason for a connection that arrives while too many handshakes are in
+	// progress.
 	ErrBusy = errors.New("too many pending handshakes")
 )
 
-// Secure secures a connection that was dialled to a node, and proves that it is the node. After an error
-// the connection is closed.
+// ClientHandshake performs the TLS handshake on a connection that was dialed to a node, and verifies the node's
+// identity. It closes the connection if it returns an error.
 func (c *Certs) Secure(ctx context.Context, nc net.Conn, node string) (net.Conn, error) {
 	t := tls.Client(nc, c.current.Load().tlsConfig(func(t *tls.Config) { t.ServerName = node + nodeSuffix }))
 	err := t.HandshakeContext(ctx)
@@ -55,38 +58,38 @@ func (c *Certs) Secure(ctx context.Context, nc net.Conn, node string) (net.Conn,
 		return t, nil
 	}
 	_ = nc.Close()
-	// This is how a node without TLS ends a connection that does not begin as it expects.
+	// A node without TLS closes a connection whose first bytes it does not recognize.
 	if c.allowPlaintext && isClosedByPeer(err) {
 		return nil, ErrPlain
 	}
 	return nil, fmt.Errorf("cannot verify that the process at %s is node %s: %w", nc.RemoteAddr(), node, err)
 }
 
-// isClosedByPeer reports whether the other side has closed the connection without a word.
+// isClosedByPeer reports whether err means that the peer closed or reset the connection.
 func isClosedByPeer(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// Listener gives the connections of another listener when their TLS handshake is over, so that nobody
-// waits for one that says nothing.
+// Listener wraps another listener, and returns each connection only after its TLS handshake is complete. Handshakes
+// run concurrently, so an idle client does not delay other clients.
 //
-// Its goroutines are one that accepts, and one for each handshake. They end with Close.
+// A Listener runs one goroutine that accepts, and one for each handshake. Close ends them.
 type Listener struct {
 	net.Listener
 	certs      *Certs
 	kind       Kind
-	onRejected func(from net.Addr, why error)
+	onRejected func(from net.Addr, reason error)
 
-	ctx            context.Context // ends with Close
+	ctx            context.Context // canceled by Close
 	cancel         context.CancelFunc
-	handshakeSlots chan struct{} // one for each handshake under way
+	handshakeSlots chan struct{} // semaphore for the handshakes in progress
 	ready          chan net.Conn
-	errs           chan error // of the listener below
+	errs           chan error // errors of the wrapped listener
 	done           sync.WaitGroup
 }
 
-// Listen secures what a listener accepts. refused is told of the connections that were closed.
-func (c *Certs) Listen(l net.Listener, k Kind, onRejected func(from net.Addr, why error)) *Listener {
+// Listen returns a Listener that adds TLS to l. It calls onRejected for each connection that it rejects.
+func (c *Certs) Listen(l net.Listener, k Kind, onRejected func(from net.Addr, reason error)) *Listener {
 	s := &Listener{
 		Listener: l, certs: c, kind: k, onRejected: onRejected,
 		handshakeSlots: make(chan struct{}, maxPendingHandshakes), ready: make(chan net.Conn), errs: make(chan error),
@@ -110,7 +113,7 @@ func (l *Listener) run() {
 	}
 }
 
-// startHandshake starts the handshake if there is a slot.
+// startHandshake runs the handshake of nc on a new goroutine. It rejects nc if too many handshakes are in progress.
 func (l *Listener) startHandshake(nc net.Conn) {
 	select {
 	case l.handshakeSlots <- struct{}{}:
@@ -121,7 +124,8 @@ func (l *Listener) startHandshake(nc net.Conn) {
 	}
 }
 
-// handshakeAndDeliver hands a connection over after its handshake.
+// handshakeAndDeliver performs the handshake of nc and passes the connection to Accept, or closes it after a
+// failure.
 func (l *Listener) handshakeAndDeliver(nc net.Conn) {
 	c, err := l.handshake(nc)
 	<-l.handshakeSlots
@@ -158,12 +162,12 @@ func (l *Listener) handshake(nc net.Conn) (net.Conn, error) {
 	b.remaining = math.MaxInt
 	var noTLS tls.RecordHeaderError
 	if errors.As(err, &noTLS) && noTLS.Conn != nil {
-		_, _ = io.WriteString(nc, tlsRequiredResponse) // it may be no HTTP, or gone
+		_, _ = io.WriteString(nc, tlsRequiredResponse) // best effort, because the client may not use HTTP or may have disconnected
 	}
 	return t, err
 }
 
-// limitedConn is a connection of which only so many bytes can be read.
+// limitedConn is a connection from which only a limited number of bytes can be read.
 type limitedConn struct {
 	net.Conn
 	remaining int
@@ -172,7 +176,7 @@ type limitedConn struct {
 // NetConn returns the underlying connection, as tls.Conn does.
 func (b *limitedConn) NetConn() net.Conn { return b.Conn }
 
-// errHandshakeTooLong is why a connection was closed whose handshake has no end.
+// errHandshakeTooLong is the rejection reason for a client that exceeds maxHandshakeBytes.
 var errHandshakeTooLong = fmt.Errorf("the handshake exceeds %d bytes", maxHandshakeBytes)
 
 // Read implements net.Conn.
@@ -185,7 +189,8 @@ func (b *limitedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Accept implements net.Listener. The connections are *tls.Conn, unless they came without TLS.
+// Accept implements net.Listener. It returns a *tls.Conn, unless plaintext is allowed and the client did not use
+// TLS.
 func (l *Listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.ready:
@@ -197,7 +202,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements net.Listener. It cuts off handshakes under way.
+// Close implements net.Listener. It aborts the handshakes in progress.
 func (l *Listener) Close() error {
 	l.cancel()
 	err := l.Listener.Close()
@@ -205,7 +210,7 @@ func (l *Listener) Close() error {
 	return err
 }
 
-// peekFirstByte reads the first byte of a connection.
+// peekFirstByte reads the first byte of nc, and returns a connection from which that byte can be read again.
 func peekFirstByte(ctx context.Context, nc net.Conn) (*peekconn.Conn, error) {
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	p := &peekconn.Conn{Conn: nc, Head: make([]byte, 1)}

@@ -1,16 +1,15 @@
-// Package deadlines stores calls in progress with their deadlines.
+// Package deadlines tracks many pending calls and their deadlines with a single timer.
 package deadlines
 
 import "time"
 
-// SweepInterval is the least time between two searches for overdue entries,
-// since each visits every entry. A deadline may be reported that much late.
+// SweepInterval is the minimum time between two scans for overdue entries, because each scan visits every entry. An
+// expired deadline may be reported up to that much late.
 const SweepInterval = 5 * time.Millisecond
 
-// Set stores entries until they are taken or their deadline passes, whichever
-// comes first. One timer serves all entries: it is set to the earliest deadline
-// seen, so it rarely changes when most entries end in time. Set is not safe for
-// concurrent use: its owner's mutex guards it.
+// Set stores entries until they are taken or their deadline passes. One timer serves all entries. It is set to the
+// earliest deadline seen, so it rarely needs a reset when most entries are taken in time. A Set is not safe for
+// concurrent use, so its owner must guard it with a mutex.
 type Set[V any] struct {
 	entries map[uint64]entry[V]
 	timer   *time.Timer // calls the owner's overdue function
@@ -22,8 +21,8 @@ type entry[V any] struct {
 	value    V
 }
 
-// New returns an empty set. overdue is called on a goroutine of its own when
-// entries may be due, and must call Due.
+// New returns an empty set. The function overdue is called on its own goroutine when entries may have expired, and
+// must call TakeOverdue.
 func New[V any](overdue func()) *Set[V] {
 	p := &Set[V]{entries: make(map[uint64]entry[V])}
 	p.timer = time.AfterFunc(time.Hour, overdue)
@@ -31,7 +30,7 @@ func New[V any](overdue func()) *Set[V] {
 	return p
 }
 
-// Add adds an entry; ids must be unique.
+// Add adds an entry. The ID must be unique within the set.
 func (s *Set[V]) Add(id uint64, deadline time.Time, v V) {
 	s.entries[id] = entry[V]{deadline, v}
 	if s.wakeAt.IsZero() || deadline.Before(s.wakeAt) {
@@ -39,10 +38,10 @@ func (s *Set[V]) Add(id uint64, deadline time.Time, v V) {
 	}
 }
 
-// Len is the number of entries.
+// Len returns the number of entries.
 func (s *Set[V]) Len() int { return len(s.entries) }
 
-// Take removes an entry; false if it has ended already.
+// Take removes and returns an entry. It returns false if the entry was already removed.
 func (s *Set[V]) Take(id uint64) (V, bool) {
 	w, ok := s.entries[id]
 	if ok {
@@ -51,7 +50,7 @@ func (s *Set[V]) Take(id uint64) (V, bool) {
 	return w.value, ok
 }
 
-// Due removes and returns overdue entries, and sets the timer for the rest.
+// TakeOverdue removes and returns the entries whose deadline has passed, and sets the timer for the remaining ones.
 func (s *Set[V]) Due(now time.Time) []V {
 	var overdue []V
 	var next time.Time
@@ -74,7 +73,7 @@ func (s *Set[V]) Due(now time.Time) []V {
 	return overdue
 }
 
-// Clear removes all entries and stops the timer.
+// Clear removes and returns all entries, and stops the timer.
 func (s *Set[V]) Clear() []V {
 	all := make([]V, 0, len(s.entries))
 	for _, w := range s.entries {

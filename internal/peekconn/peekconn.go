@@ -1,12 +1,13 @@
-// Package peekconn has connections whose first bytes were read to find out what they are.
+// Package peekconn wraps a connection whose first bytes were read to detect its protocol, so that they can be read
+// again.
 package peekconn
 
 import "net"
 
-// Conn gives back what was read of a connection before what follows.
+// Conn is a connection that returns Head before any further data.
 type Conn struct {
 	net.Conn
-	Head []byte // what was read
+	Head []byte // bytes that were already read from the underlying connection
 }
 
 // Read implements net.Conn.

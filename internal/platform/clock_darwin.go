@@ -2,5 +2,6 @@ package platform
 
 import "golang.org/x/sys/unix"
 
-// sleepClock goes on while the machine sleeps, and nobody changes its speed.
+// sleepClock is a monotonic clock that keeps running while the machine is suspended, and whose rate is never
+// adjusted.
 const sleepClock = unix.CLOCK_MONOTONIC_RAW

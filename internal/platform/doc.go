@@ -1,4 +1,4 @@
-// Package platform has what differs between operating systems and no library has: locks of
-// files, the processor time of this process, a clock that goes on while the machine sleeps,
-// and how the names in a directory are made durable.
+// Package platform wraps the operating system features that the standard library does not offer portably. These
+// include file locks, the CPU time of this process, a clock that keeps running while the machine is suspended, and
+// the fsync of a directory.
 package platform

@@ -10,13 +10,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// slackSetEnv marks a process that has been executed again: where the slack can't be kept, it is not tried for ever.
+// slackSetEnv is the environment variable that marks a process that has already re-executed itself. It prevents an
+// endless loop.
 const slackSetEnv = "_STOCKADE_SLACK_SET"
 
-// AllowLateWakeups has the kernel wake the threads of this process up to slack later than they ask for, so that it
-// needs fewer interrupts. A thread gets this from the one that starts it, and Go's monitor thread, whose naps of
-// 20 µs are most of all wake-ups, starts before any code of ours. So the program is executed once more: call this
-// before anything else is done. Without success everything goes on as it was.
+// SetTimerSlack lets the kernel wake this process's threads up to slack later than they request, which reduces the
+// number of interrupts.
+//
+// A thread inherits its timer slack from the thread that starts it. Go's monitor thread, whose 20 µs sleeps cause
+// most wake-ups, starts before any application code. SetTimerSlack therefore re-executes the program, and must be
+// called before anything else. If any step fails, it returns and the process continues.
 func AllowLateWakeups(slack time.Duration) {
 	if os.Getenv(slackSetEnv) != "" || slack <= 0 || isDebuggerAttached() {
 		return
@@ -32,7 +35,7 @@ func AllowLateWakeups(slack time.Duration) {
 	}
 }
 
-// isDebuggerAttached reports whether a debugger is attached, which would lose sight of an executed program.
+// isDebuggerAttached reports whether a debugger is attached. A debugger would lose track of a re-executed program.
 func isDebuggerAttached() bool {
 	status, err := os.ReadFile("/proc/self/status")
 	return err == nil && !bytes.Contains(status, []byte("\nTracerPid:\t0\n"))

@@ -4,5 +4,5 @@ package platform
 
 import "time"
 
-// AllowLateWakeups does nothing here: only Linux can be told.
+// SetTimerSlack does nothing on this platform, because only Linux supports timer slack.
 func AllowLateWakeups(time.Duration) {}

@@ -12,11 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TryLock locks a file until it is closed or the process ends, and reports whether it was
-// free. Other processes can read and write a locked file all the same.
+// TryLock tries to take an exclusive lock on f without blocking, and reports whether it succeeded. The lock is held
+// until f is closed or the process ends. It is advisory, so other processes can still read and write the file.
 func TryLock(f *os.File) (free bool, err error) { return tryLock(f, unix.LOCK_EX) }
 
-// TryRLock is TryLock for a lock that several processes may have at once.
+// TryRLock is like TryLock, but takes a shared lock that several processes can hold at once.
 func TryRLock(f *os.File) (free bool, err error) { return tryLock(f, unix.LOCK_SH) }
 
 func tryLock(f *os.File, how int) (free bool, err error) {
@@ -27,11 +27,11 @@ func tryLock(f *os.File, how int) (free bool, err error) {
 	return err == nil, os.NewSyscallError("flock", err)
 }
 
-// ProcessorTime is how long this process has used processors.
+// CPUTime returns the user and system CPU time that this process has used.
 func ProcessorTime() time.Duration {
 	var u unix.Rusage
 	if unix.Getrusage(unix.RUSAGE_SELF, &u) != nil {
-		return 0 // can't fail for the own process
+		return 0 // The call cannot fail for the current process.
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
@@ -45,26 +45,27 @@ func SyncDir(path string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// Monotonic is the time since a fixed moment, with the time that the machine slept: Go's
-// clock stands still meanwhile.
+// Monotonic returns the time since an arbitrary fixed point. Unlike Go's monotonic clock, it includes the time
+// during which the machine was suspended.
 func Monotonic() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(sleepClock, &t); err != nil {
-		panic(err) // every kernel that Go supports has it
+		panic(err) // Every kernel that Go supports has this clock.
 	}
 	return time.Duration(t.Nano())
 }
 
-// PortTaken reports whether a port could not be opened because it is in use.
+// IsAddrInUse reports whether err means that a port could not be opened because it is in use.
 func PortTaken(err error) bool { return errors.Is(err, unix.EADDRINUSE) }
 
-// OfAnother reports whether a file belongs to another user, as far as info tells.
+// IsOwnedByOtherUser reports whether a file belongs to a user other than this process's. It returns false if info
+// has no owner.
 func OfAnother(info fs.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	return ok && int(stat.Uid) != os.Getuid()
 }
 
-// Owner is the id of the user that a file belongs to.
+// Owner returns the ID of the user that owns a file. It returns false if info has no owner.
 func Owner(info fs.FileInfo) (uid int, known bool) {
 	s, known := info.Sys().(*syscall.Stat_t)
 	if !known {

@@ -11,15 +11,15 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// TryLock locks a file until it is closed or the process ends, and reports whether it was
-// free. Other processes can read and write a locked file all the same.
+// TryLock tries to take an exclusive lock on f without blocking, and reports whether it succeeded. The lock is held
+// until f is closed or the process ends. Other processes can still read and write the file.
 func TryLock(f *os.File) (free bool, err error) { return tryLock(f, windows.LOCKFILE_EXCLUSIVE_LOCK) }
 
-// TryRLock is TryLock for a lock that several processes may have at once.
+// TryRLock is like TryLock, but takes a shared lock that several processes can hold at once.
 func TryRLock(f *os.File) (free bool, err error) { return tryLock(f, 0) }
 
 func tryLock(f *os.File, how uint32) (free bool, err error) {
-	// Windows keeps others from reading what is locked. So it is a byte that no file has.
+	// Windows prevents other processes from reading a locked range, so lock a byte beyond the end of any file.
 	last := windows.Overlapped{Offset: ^uint32(0), OffsetHigh: ^uint32(0)}
 	err = windows.LockFileEx(windows.Handle(f.Fd()), how|windows.LOCKFILE_FAIL_IMMEDIATELY, 0, 1, 0, &last)
 	if errors.Is(err, windows.ERROR_LOCK_VIOLATION) || errors.Is(err, windows.ERROR_IO_PENDING) {
@@ -28,11 +28,11 @@ func tryLock(f *os.File, how uint32) (free bool, err error) {
 	return err == nil, os.NewSyscallError("LockFileEx", err)
 }
 
-// ProcessorTime is how long this process has used processors.
+// CPUTime returns the user and kernel CPU time that this process has used.
 func ProcessorTime() time.Duration {
 	var started, ended, kernel, user windows.Filetime
 	if windows.GetProcessTimes(windows.CurrentProcess(), &started, &ended, &kernel, &user) != nil {
-		return 0 // can't fail for the own process
+		return 0 // The call cannot fail for the current process.
 	}
 	const unit = 100 * time.Nanosecond
 	ticks := func(t windows.Filetime) time.Duration {
@@ -41,22 +41,22 @@ func ProcessorTime() time.Duration {
 	return (ticks(kernel) + ticks(user)) * unit
 }
 
-// SyncDir does nothing: Windows syncs no directories. NTFS keeps their order in its own log,
-// so that after a power failure the newest names may be missing.
+// SyncDir does nothing, because Windows cannot fsync a directory. NTFS journals directory changes in order, so a
+// power failure can lose only the most recent ones.
 func SyncDir(string) error { return nil }
 
-// Monotonic is the time since a fixed moment, with the time that the machine slept.
+// Monotonic returns the time since an arbitrary fixed point, including the time during which the machine was
+// suspended.
 func Monotonic() time.Duration { return time.Since(start) }
 
-// start is a moment by Go's clock, which goes on here while the machine sleeps.
+// start is the origin of Monotonic. On Windows, Go's clock keeps running while the machine is suspended.
 var start = time.Now()
 
-// PortTaken reports whether a port could not be opened because it is in use.
+// IsAddrInUse reports whether err means that a port could not be opened because it is in use.
 func PortTaken(err error) bool { return errors.Is(err, windows.WSAEADDRINUSE) }
 
-// OfAnother reports whether a file belongs to another user, as far as info tells: here it
-// never does.
+// IsOwnedByOtherUser always returns false on Windows, where a FileInfo has no owner.
 func OfAnother(fs.FileInfo) bool { return false }
 
-// Owner is the id of the user that a file belongs to, which is no number here.
+// Owner always returns false on Windows, which has no numeric user IDs.
 func Owner(fs.FileInfo) (uid int, known bool) { return 0, false }

@@ -1,5 +1,5 @@
-// Package rejectlog logs connections that were refused: one line for each source, so that nobody can
-// fill a disk with them.
+// Package rejectlog logs rejected connections at a limited rate of one line per source and hour, so that a client
+// cannot fill the disk with log messages.
 package rejectlog
 
 import (
@@ -10,24 +10,24 @@ import (
 )
 
 const (
-	// maxSources bounds the memory, and the lines in one resetInterval.
+	// maxSources limits the sources that are logged in one resetInterval, and with them the memory used.
 	maxSources    = 1024
 	resetInterval = time.Hour
 )
 
-// Log logs refused connections. It is safe for concurrent use.
+// Log logs rejected connections. It is safe for concurrent use.
 type Log struct {
 	logger *slog.Logger
 
 	mu          sync.Mutex
-	logged      map[string]bool // hosts since began
+	logged      map[string]bool // the sources that were logged since periodStart
 	periodStart time.Time
 }
 
-// NewLog makes a log that writes to another one.
+// NewLog returns a Log that writes to logger.
 func NewLog(logger *slog.Logger) *Log { return &Log{logger: logger} }
 
-// Refused logs that a connection to a port was closed and why, unless its source has been logged.
+// Rejected logs that a connection to a port was rejected, unless its host was already logged in the current period.
 func (l *Log) Refused(port string, from net.Addr, reason error) {
 	host, _, err := net.SplitHostPort(from.String())
 	if err != nil {
@@ -38,12 +38,14 @@ func (l *Log) Refused(port string, from net.Addr, reason error) {
 	}
 }
 
-// First reports whether a source may be logged: none of it was within the hour.
+// ShouldLog reports whether a message about source may be logged, and records the source if so. It returns true
+// once per source in each period of an hour, for a limited number of sources.
 func (l *Log) First(source string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now := time.Now(); l.logged == nil || now.Sub(l.periodStart) > resetInterval {
-		l.logged, l.periodStart = make(map[string]bool), now
+		l.logged = make(map[string]bool)
+		l.periodStart = now
 	}
 	if l.logged[source] || len(l.logged) == maxSources {
 		return false

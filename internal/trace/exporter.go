@@ -18,21 +18,21 @@ import (
 )
 
 const (
-	// batchInterval is how long spans are gathered for one message.
+	// batchInterval is how long spans are collected before they are exported in one request.
 	batchInterval = time.Second
-	// sendTimeout bounds one message.
+	// sendTimeout limits one export request.
 	sendTimeout = 5 * time.Second
-	// maxQueuedSpans bounds the spans that wait to be sent, about 200 bytes each. Further ones are dropped:
-	// clients decide how many requests they sample.
+	// maxQueuedSpans limits the spans that wait to be exported, which take about 200 bytes each. Further spans are
+	// dropped. The limit is needed because clients decide how many requests are sampled.
 	maxQueuedSpans = 16_384
 )
 
-// httpClient answers redirects as they are: to follow one would turn the POST into a GET without spans,
-// which a receiver may well answer with 200.
+// httpClient does not follow redirects. Following one would turn the POST into a GET without spans, for which a
+// receiver might return 200.
 var httpClient = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 
-// Exporter sends spans to a receiver. It has no goroutine while there are none. All methods are safe for
-// concurrent use, also of a nil Exporter, which traces nothing.
+// Exporter sends spans to an OTLP receiver. It runs no goroutine while no spans are queued. All methods are safe
+// for concurrent use. A nil Exporter is valid and traces nothing.
 type Exporter struct {
 	url      string
 	resource *resourcepb.Resource
@@ -42,24 +42,28 @@ type Exporter struct {
 	queued  []*tracepb.Span
 	dropped int
 
-	sendMu  sync.Mutex // one message at a time
-	failing bool       // the last one was not taken; guarded by sending
+	sendMu  sync.Mutex // serializes export requests
+	failing bool       // The last export failed. Guarded by sendMu.
 }
 
-// New returns an exporter to a receiver of OTLP over HTTP, by its base URL; nil if that is empty. instance
-// and version say which process the spans are of.
+// New returns an exporter for the OTLP/HTTP receiver with the given base URL. It returns nil if url is empty. The
+// arguments instance and version identify this process in the exported spans.
 func New(url, instance, version string, log *slog.Logger) *Exporter {
 	if url == "" {
 		return nil
 	}
-	process := &Span{data: new(tracepb.Span)} // for its attributes
+	process := &Span{data: new(tracepb.Span)} // only used to build the resource attributes
 	process.Text("service.name", "stockade")
 	process.Text("service.instance.id", instance)
 	process.Text("service.version", version)
-	return &Exporter{url: strings.TrimSuffix(url, "/") + "/v1/traces", resource: &resourcepb.Resource{Attributes: process.data.Attributes}, log: log}
+	return &Exporter{
+		url:      strings.TrimSuffix(url, "/") + "/v1/traces",
+		resource: &resourcepb.Resource{Attributes: process.data.Attributes},
+		log:      log,
+	}
 }
 
-// add has a span sent soon.
+// add queues a finished span, and schedules an export if none is scheduled. It drops the span if the queue is full.
 func (e *Exporter) add(s *tracepb.Span) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -73,7 +77,7 @@ func (e *Exporter) add(s *tracepb.Span) {
 	}
 }
 
-// Flush sends the spans that have ended, and waits for that until ctx ends or some seconds have passed.
+// Flush exports the queued spans. The request is canceled when ctx ends or after sendTimeout.
 func (e *Exporter) Flush(ctx context.Context) {
 	if e == nil {
 		return
@@ -116,7 +120,8 @@ func (e *Exporter) send(ctx context.Context, spans []*tracepb.Span) error {
 		return err
 	}
 	defer func() { _ = response.Body.Close() }()
-	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, 1<<16)) // so that the connection is used again
+	// Drain the body, so that the connection can be reused.
+	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, 1<<16))
 	if to := response.Header.Get("Location"); response.StatusCode/100 == 3 && to != "" {
 		return fmt.Errorf("%s returned %s, a redirect to %s", e.url, response.Status, to)
 	}

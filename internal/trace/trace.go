@@ -1,8 +1,8 @@
-// Package trace tells an OTLP receiver how long the steps of a request took, if its sender asked for
-// that: by the sampled bit of a W3C traceparent header.
+// Package trace reports the duration of each step of a request to an OTLP receiver. A request is traced only if the
+// client has set the sampled flag in a W3C traceparent header.
 //
-// The spans of all other requests are nil, and their methods do nothing. A span knows its Exporter, so
-// only what takes requests from outside a process needs one.
+// All other requests have nil spans, whose methods do nothing. A span refers to its Exporter, so only the code that
+// accepts requests from outside the process needs an Exporter.
 package trace
 
 import (
@@ -23,15 +23,15 @@ const (
 	IDLen = traceIDLen + spanIDLen
 )
 
-// Span is a step of a request. It is told when it ends; one that never ends is not. Start, Step and ID
-// are safe for concurrent use.
+// Span is one step of a request. It is exported when it ends, so a span that never ends is never exported. Start,
+// RecordChild and ID are safe for concurrent use.
 type Span struct {
 	exporter *Exporter
 	data     *tracepb.Span
 }
 
-// Request begins the trace of a request here, if its sender has sampled it; else it returns nil. traceparent is
-// the value of the header with that name.
+// StartRequest starts the server span of a request, given the value of its traceparent header. It returns nil if
+// the request is not sampled.
 func (e *Exporter) Request(traceparent string) *Span {
 	if e == nil {
 		return nil
@@ -45,8 +45,9 @@ func (e *Exporter) Request(traceparent string) *Span {
 	return s
 }
 
-// parseTraceparent reads a traceparent: version, trace, span and flags in lower-case hex. Later versions may add
-// something behind them.
+// parseTraceparent parses a traceparent header, which has a version, a trace ID, a span ID and flags in lower-case
+// hexadecimal. Versions after 00 may append more fields. It returns the two IDs concatenated, and whether the
+// sampled flag is set. An invalid header counts as not sampled.
 func parseTraceparent(parent string) (id []byte, sampled bool) {
 	const length = len("00-") + 2*traceIDLen + len("-") + 2*spanIDLen + len("-01")
 	if len(parent) < length || len(parent) > length && (parent[:2] == "00" || parent[length] != '-') {
@@ -71,7 +72,8 @@ func parseTraceparent(parent string) (id []byte, sampled bool) {
 	return id, flags&1 != 0
 }
 
-// Remote is a span of another process, by its ID; nil without an exporter or an ID.
+// RemoteSpan returns a handle for the span with the given ID in another process, to use as the parent of local
+// spans. It returns nil if e is nil or the ID is invalid.
 func (e *Exporter) Remote(id []byte) *Span {
 	if e == nil || len(id) != IDLen {
 		return nil
@@ -79,7 +81,8 @@ func (e *Exporter) Remote(id []byte) *Span {
 	return &Span{exporter: e, data: &tracepb.Span{TraceId: id[:traceIDLen:traceIDLen], SpanId: id[traceIDLen:]}}
 }
 
-// ID names the span in all processes.
+// ID returns the trace ID followed by the span ID, which identifies the span across processes. It returns nil if s
+// is nil.
 func (s *Span) ID() []byte {
 	if s == nil {
 		return nil
@@ -87,7 +90,7 @@ func (s *Span) ID() []byte {
 	return append(s.data.TraceId, s.data.SpanId...)
 }
 
-// Start begins a step of s.
+// Start starts a child span of s. It returns nil if s is nil.
 func (s *Span) Start(name string) *Span {
 	if s == nil {
 		return nil
@@ -100,7 +103,7 @@ func (s *Span) Start(name string) *Span {
 	}}
 }
 
-// Step tells of a step of s that is over.
+// RecordChild records a child span of s that has already finished, with the given start and end.
 func (s *Span) Step(name string, from, to time.Time) {
 	if step := s.Start(name); step != nil {
 		step.data.StartTimeUnixNano = uint64(from.UnixNano())
@@ -108,12 +111,12 @@ func (s *Span) Step(name string, from, to time.Time) {
 	}
 }
 
-// Text adds an attribute.
+// SetString adds a string attribute to the span.
 func (s *Span) Text(key, value string) {
 	s.setAttribute(key, &commonpb.AnyValue{Value: &commonpb.AnyValue_StringValue{StringValue: value}})
 }
 
-// Number adds an attribute.
+// SetInt adds an integer attribute to the span.
 func (s *Span) Number(key string, value int64) {
 	s.setAttribute(key, &commonpb.AnyValue{Value: &commonpb.AnyValue_IntValue{IntValue: value}})
 }
@@ -124,7 +127,8 @@ func (s *Span) setAttribute(key string, value *commonpb.AnyValue) {
 	}
 }
 
-// Answered ends the span of an HTTP request.
+// EndHTTPRequest ends the span of an HTTP request, and records its method, route and status. Unlike the other
+// methods, it requires a span that is not nil.
 func (s *Span) Answered(method, route string, status int) {
 	s.data.Name = method + " " + route
 	s.Text("http.request.method", method)
@@ -136,7 +140,7 @@ func (s *Span) Answered(method, route string, status int) {
 	s.End()
 }
 
-// End ends the span now. It must not be changed afterwards.
+// End ends the span and queues it for export. The span must not be modified afterwards.
 func (s *Span) End() {
 	if s != nil {
 		s.end(time.Now())
@@ -150,12 +154,12 @@ func (s *Span) end(at time.Time) {
 
 type contextKey struct{}
 
-// With returns a context of which From returns s.
+// ContextWithSpan returns a copy of ctx that carries s.
 func With(ctx context.Context, s *Span) context.Context {
 	return context.WithValue(ctx, contextKey{}, s)
 }
 
-// From is the span that a context is for, or nil.
+// FromContext returns the span that ctx carries, or nil if there is none.
 func From(ctx context.Context) *Span {
 	s, _ := ctx.Value(contextKey{}).(*Span)
 	return s

@@ -14,19 +14,19 @@ type BulkJobRequest struct {
 
 func (r BulkJobRequest) valid() bool { return r.From >= 0 }
 
-// BulkJobAnswer is the response to a BulkJobRequest.
+// BulkJobResponse is the response to a BulkJobRequest.
 type BulkJobAnswer struct {
 	Page   allocator.BulkJobPage `json:"Page"`
 	Reason Reason                `json:"Reason"` // Page is valid only if this is ReasonNone.
 	Leader NodeID                `json:"Leader"`
 }
 
-// BulkJob implements Node.
+// ReadBulkJob implements Node.
 func (c *Client) BulkJob(ctx context.Context, r BulkJobRequest) (BulkJobAnswer, error) {
 	return callHTTP[BulkJobAnswer](ctx, c, "bulk-job", r)
 }
 
-// BulkJob reads entries of a bulk job, and retries until ctx ends. The error is an *UnavailableError.
+// ReadBulkJob reads entries of a bulk job, and retries until ctx ends. The error is an *UnavailableError.
 func (d *Dispatcher) BulkJob(ctx context.Context, r BulkJobRequest) (allocator.BulkJobPage, error) {
 	var page allocator.BulkJobPage
 	err := d.readFromLeader(ctx, allocator.BulkJobShard, func(n Node) (Reason, NodeID, error) {

@@ -23,43 +23,43 @@ var ErrUnreachable = errors.New("the node is unreachable")
 
 // ClientConfig configures a Client.
 type ClientConfig struct {
-	// Node is the expected node at Address. The client does not use another one.
+	// Node is the node that is expected at Address. The client rejects any other node.
 	Node NodeID
-	// Cluster is the expected cluster's ID; empty: any.
+	// Cluster is the ID of the expected cluster. If it is empty, Status accepts a node of any cluster.
 	Cluster string
-	// Address is passed to Dial unchanged, after Node; see Client.SetAddress.
+	// Address is the node's peer address, which is passed to Dial unchanged. Client.SetAddress changes it.
 	Address string
-	// Dial opens a connection; nil: plain TCP.
+	// Dial opens a connection. If it is nil, the client uses plain TCP.
 	Dial func(ctx context.Context, node, address string) (net.Conn, error)
-	// Peer carries the proposals; nil: the client opens a connection of its own.
+	// Peer provides the connection for proposals. If it is nil, the client opens its own connection.
 	Peer *peernet.Peer
 	// Metrics may be nil.
 	Metrics *Metrics
-	// Log gets a line when the connection is made or lost. It may be nil.
+	// Log records when the connection is established or lost. It may be nil.
 	Log *slog.Logger
 }
 
-// Client is a Node in another process. Proposals use package peernet; reads, which are rare, are
-// HTTP requests. Without a peernet connection, proposals end at once as NotApplied with
-// ReasonUnreachable, and reads with ErrUnreachable.
+// Client implements Node for a node in another process. Proposals use package peernet, and reads, which are rare,
+// use HTTP. While there is no peernet connection, proposals complete immediately as NotApplied with
+// ReasonUnreachable, and reads fail with ErrUnreachable.
 //
-// Every proposal ends exactly once, at its deadline at the latest. It is Unknown if the node may
-// have received it.
+// Every proposal completes exactly once, no later than its deadline. If the node may have received a proposal but
+// has not responded, the outcome is Unknown.
 //
 // All methods are safe for concurrent use.
 type Client struct {
 	cfg              ClientConfig
 	address          atomic.Pointer[string]    // address for the next connection
-	dialFailingSince atomic.Pointer[time.Time] // see Refused
+	dialFailingSince atomic.Pointer[time.Time] // see DialFailingSince
 	peer             *peernet.Peer
 	httpTransport    *http.Transport
-	lastConn         atomic.Pointer[peernet.Conn] // see current
-	ownEndpoint      *peernet.Endpoint            // endpoint of peer if the client created it
-	inFlight         atomic.Int64                 // proposals
+	lastConn         atomic.Pointer[peernet.Conn] // the connection that currentConn last returned
+	ownEndpoint      *peernet.Endpoint            // owns peer; nil if ClientConfig.Peer was set
+	inFlight         atomic.Int64                 // number of proposals awaiting a response
 	levelStreamCount atomic.Uint64                // level streams opened so far
 }
 
-// NewClient makes a client, which connects in the background.
+// NewClient returns a client that connects in the background.
 func NewClient(cfg ClientConfig) *Client {
 	c := &Client{cfg: cfg, peer: cfg.Peer}
 	c.address.Store(&cfg.Address)
@@ -70,7 +70,11 @@ func NewClient(cfg ClientConfig) *Client {
 			log = slog.New(slog.DiscardHandler)
 		}
 		c.ownEndpoint = peernet.New(peernet.Config{
-			Cluster: cfg.Cluster, Format: func() format.Version { return format.First }, Dial: c.dial, Count: cfg.Metrics.orUnregistered().Connect, Log: log,
+			Cluster: cfg.Cluster,
+			Format:  func() format.Version { return format.First },
+			Dial:    c.dial,
+			Count:   cfg.Metrics.orUnregistered().Connect,
+			Log:     log,
 		})
 		c.peer = c.ownEndpoint.Peer(string(cfg.Node))
 	}
@@ -93,10 +97,10 @@ func (c *Client) dial(ctx context.Context, _ string) (conn net.Conn, err error) 
 	return conn, err
 }
 
-// SetAddress changes the address for new connections. An open one stays.
+// SetAddress changes the address for new connections. Open connections are not affected.
 func (c *Client) SetAddress(address string) { c.address.Store(&address) }
 
-// Close closes the client's connections. Reads under way end with the peernet connection. It may be
+// Close closes the client's connections. Reads in progress fail when the peernet connection closes. Close may be
 // called more than once.
 func (c *Client) Close() {
 	if c.ownEndpoint != nil {
@@ -105,7 +109,7 @@ func (c *Client) Close() {
 	c.httpTransport.CloseIdleConnections()
 }
 
-// Buckets implements Node, for at most MaxBucketsPerRequest shards.
+// ReadBuckets implements Node. A request may name at most MaxBucketsPerRequest shards.
 func (c *Client) Buckets(ctx context.Context, r BucketsRequest) ([]BucketAnswer, error) {
 	responses, err := callHTTP[[]BucketAnswer](ctx, c, "buckets", r)
 	for i := range responses {
@@ -121,37 +125,37 @@ func (c *Client) Buckets(ctx context.Context, r BucketsRequest) ([]BucketAnswer,
 	return responses, err
 }
 
-// Reservation implements Node.
+// ReadReservation implements Node.
 func (c *Client) Reservation(ctx context.Context, r ReservationRequest) (ReservationAnswer, error) {
 	return callHTTP[ReservationAnswer](ctx, c, "reservation", r)
 }
 
-// SKUs implements Node, for at most MaxSKUsPerRequest rows.
+// ListSKUs implements Node. A request may ask for at most MaxSKUsPerRequest rows.
 func (c *Client) SKUs(ctx context.Context, r SKUsRequest) (SKUsAnswer, error) {
 	return callHTTP[SKUsAnswer](ctx, c, "skus", r)
 }
 
-// Exist implements Node, for at most MaxSKUsPerRequest SKUs.
+// LookupSKUs implements Node. A request may name at most MaxSKUsPerRequest SKUs.
 func (c *Client) Exist(ctx context.Context, r ExistRequest) (ExistAnswer, error) {
 	return callHTTP[ExistAnswer](ctx, c, "exist", r)
 }
 
-// Open implements Node, for at most MaxOpenPerRequest reservations.
+// SearchReservations implements Node. A request may ask for at most MaxSearchResults reservations.
 func (c *Client) Open(ctx context.Context, r OpenRequest) (OpenAnswer, error) {
 	return callHTTP[OpenAnswer](ctx, c, "open", r)
 }
 
-// Samples implements Node.
+// ReadConsoleSamples implements Node.
 func (c *Client) Samples(ctx context.Context, after int64) ([]byte, error) {
 	return callHTTP[[]byte](ctx, c, "samples", after)
 }
 
-// History implements Node.
+// CallSalesHistory implements Node.
 func (c *Client) History(ctx context.Context, request []byte) ([]byte, error) {
 	return callHTTP[[]byte](ctx, c, "history", request)
 }
 
-// Events implements Node.
+// ReadEvents implements Node.
 func (c *Client) Events(ctx context.Context, r EventsRequest, consume func(entries []byte) error) (a EventsAnswer, err error) {
 	err = callHTTPStreaming(ctx, c, "events", r, func(part eventsChunk) error {
 		a = part.EventsAnswer
@@ -163,27 +167,27 @@ func (c *Client) Events(ctx context.Context, r EventsRequest, consume func(entri
 	return a, err
 }
 
-// Status implements Node. Unlike other reads it works without a peernet connection, and takes
-// statusTimeout at most.
+// Status implements Node. Unlike the other reads, Status works without a peernet connection. It takes at most
+// statusTimeout.
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	c.currentConn() // for the sake of the connections
+	c.currentConn() // Called for its side effect of closing stale HTTP connections.
 	s, err := peerhttp.Call[Status](ctx, c.httpTransport, "/status", statusRequest{c.cfg.Node, c.cfg.Cluster})
 	return s, c.wrapError("status", err)
 }
 
-// callHTTP sends a read.
-func callHTTP[A any](ctx context.Context, c *Client, requestName string, request any) (a A, err error) {
-	err = callHTTPStreaming(ctx, c, requestName, request, func(answer A) error {
-		a = answer
+// callHTTP sends a read request to the node and returns the response.
+func callHTTP[A any](ctx context.Context, c *Client, requestName string, request any) (response A, err error) {
+	err = callHTTPStreaming(ctx, c, requestName, request, func(received A) error {
+		response = received
 		return nil
 	})
-	return a, err
+	return response, err
 }
 
-// callHTTPStreaming sends a read with an answer of several parts. It ends with the peernet connection, which
-// notices within seconds when the node falls silent.
+// callHTTPStreaming sends a read request and calls consume for each part of the response. The request is canceled
+// when the peernet connection closes, because that connection detects an unresponsive node within seconds.
 func callHTTPStreaming[A any](ctx context.Context, c *Client, requestName string, request any, consume func(A) error) error {
 	conn := c.currentConn()
 	if conn == nil {
@@ -196,9 +200,9 @@ func callHTTPStreaming[A any](ctx context.Context, c *Client, requestName string
 	return c.wrapError(requestName, peerhttp.CallEach(ctx, c.httpTransport, "/"+requestName, request, consume))
 }
 
-// currentConn is the peernet connection, which proves that the other side is the expected node; nil if
-// there is none. When it is another one than before, connections for reads may lead nowhere: they are
-// closed.
+// currentConn returns the peernet connection, whose handshake has verified the node's identity. It returns nil if
+// there is no connection. If the connection has changed since the last call, the idle HTTP connections may be dead,
+// so currentConn closes them.
 func (c *Client) currentConn() *peernet.Conn {
 	conn := c.peer.Current()
 	if c.lastConn.Swap(conn) != conn {
@@ -207,7 +211,7 @@ func (c *Client) currentConn() *peernet.Conn {
 	return conn
 }
 
-// wrapError says what failed; nil if nothing did.
+// wrapError adds the node and the request name to err. It returns nil if err is nil.
 func (c *Client) wrapError(requestName string, err error) error {
 	if err == nil {
 		return nil
@@ -215,11 +219,12 @@ func (c *Client) wrapError(requestName string, err error) error {
 	return fmt.Errorf("node %s: %s request: %w", c.cfg.Node, requestName, err)
 }
 
-// Down is since when there has been no connection to the node; zero if there is one.
+// DisconnectedSince returns when the connection to the node was lost, or the zero time if the node is connected.
 func (c *Client) Down() time.Time { return c.peer.Down() }
 
-// Refused is since when all attempts to dial the node have failed; zero if the last one succeeded.
-// Down may still be zero, if the node has dialed this one.
+// DialFailingSince returns the time since which every attempt to dial the node has failed. It returns the zero time
+// if the last attempt succeeded. The node can be connected even though dialing fails, because it can dial this
+// process.
 func (c *Client) Refused() time.Time {
 	if since := c.dialFailingSince.Load(); since != nil {
 		return *since

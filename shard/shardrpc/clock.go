@@ -2,19 +2,19 @@ package shardrpc
 
 import "time"
 
-// logTimeMaxAge is for how long a process goes on from what it was told of log time before it asks again: its own clock
-// drifts, and may stand still while the machine sleeps.
+// logTimeMaxAge is how long a process extrapolates from a sample of log time before it requests a new one. The
+// local clock drifts, and may stop while the machine is suspended.
 const logTimeMaxAge = time.Second
 
-// logTimeSample is log time at some moment.
+// logTimeSample is a log time that a leader reported, together with the local time at which the report arrived.
 type logTimeSample struct {
 	logTime    time.Time
-	receivedAt time.Time // by the clock of this process, which goes on steadily
+	receivedAt time.Time // on this process's monotonic clock
 }
 
-// Now is log time as far as this process knows it, by which leaders decide when sales open and holds end. It is that of
-// shard 0, which every cluster has; the others differ by seconds at the most. Until its leader has told it, it is the
-// time of day.
+// Now estimates the current log time, which is the clock that leaders use to start sales and expire reservations.
+// It uses the log time of shard 0, because every cluster has that shard and the others differ by a few seconds at
+// most. Until the leader of shard 0 has reported its log time, Now returns the wall-clock time.
 func (d *Directory) Now() time.Time {
 	r := d.logTime.Load()
 	if r == nil || time.Since(r.receivedAt) > logTimeMaxAge {
@@ -26,7 +26,7 @@ func (d *Directory) Now() time.Time {
 	return r.logTime.Add(time.Since(r.receivedAt))
 }
 
-// learnLogTime takes log time from the status of a shard's leader.
+// learnLogTime stores the log time from s if s is the status of the leader of shard 0.
 func (d *Directory) learnLogTime(s *ShardStatus) {
 	if s.Shard == 0 && s.Ready && s.LogTime > 0 {
 		d.logTime.Store(&logTimeSample{time.UnixMilli(int64(s.LogTime)), time.Now()})

@@ -13,41 +13,41 @@ import (
 )
 
 const (
-	// refreshInterval is the least time between two rounds that ask all nodes for leaders.
-	// It is short compared with an election, which takes hundreds of milliseconds, and
-	// causes at most 50 small requests a second to a node.
+	// refreshInterval is the minimum time between two refreshes, each of which asks all nodes for their leaders. It
+	// is short compared with an election, which takes hundreds of milliseconds. It results in at most 50 small
+	// requests per second to each node.
 	refreshInterval = 20 * time.Millisecond
-	// refreshRoundTimeout is how long a round waits for the slowest node before the next one
-	// may begin.
+	// refreshRoundTimeout is how long a refresh waits for the slowest node before the next refresh may start.
 	refreshRoundTimeout = 100 * time.Millisecond
 )
 
 // DirectoryConfig configures a Directory.
 type DirectoryConfig struct {
-	Shards  int      // of the cluster
+	Shards  int      // number of shards in the cluster
 	Metrics *Metrics // may be nil
-	// Leaderless returns since when a shard's replica in this process has known no leader;
-	// zero if it knows one, or there is no replica here. It may be nil.
+	// LeaderlessSince returns the time since which the shard's replica in this process has had no leader. It
+	// returns the zero time if the replica knows a leader, or if this process has no replica of the shard. The
+	// field may be nil.
 	Leaderless func(allocator.ShardID) time.Time
 }
 
-// Directory knows the nodes, which one leads each shard, and what time it is for them. It learns from hints in
-// answers and, if a leader is unknown, by asking all nodes in the background at a limited
-// rate. Its data may be outdated: only the node itself decides whether it leads.
+// Directory tracks the nodes of the cluster, the leader of each shard, and the cluster's log time. It learns
+// leaders from hints in responses. If a leader is unknown, it queries all nodes in the background, at a limited
+// rate. Its data may be stale, so each node checks for itself whether it is the leader.
 //
-// Until Close it runs one goroutine, and one for each request to a node. All methods are
-// safe for concurrent use.
+// Until Close, a Directory runs one goroutine, plus one for each status request in progress. All methods are safe
+// for concurrent use.
 type Directory struct {
 	metrics         *Metrics
-	leaderlessSince func(allocator.ShardID) time.Time // DirectoryConfig.Leaderless, never nil
+	leaderlessSince func(allocator.ShardID) time.Time // from DirectoryConfig; never nil
 	createdAt       time.Time
 	cancel          context.CancelFunc
 	stopped         chan struct{} // closed when run has returned
-	wake            chan struct{} // signals that a leader is needed
+	wake            chan struct{} // requests a refresh
 
-	lastSuccess  []atomic.Int64 // last success by shard, in nanoseconds since made
+	lastSuccess  []atomic.Int64 // time of each shard's last success, in nanoseconds since createdAt
 	activeShards atomic.Int32
-	logTime      atomic.Pointer[logTimeSample] // nil: no leader has told log time
+	logTime      atomic.Pointer[logTimeSample] // nil until a leader has reported its log time
 
 	mu      sync.RWMutex
 	members map[NodeID]*member
@@ -57,20 +57,20 @@ type Directory struct {
 // member is a node with its last status. Directory.mu guards it.
 type member struct {
 	node          Node
-	statusPending bool // its status is being requested
+	statusPending bool // A background status request is in progress.
 	status        Status
-	err           error // of the last request; nil before the first
+	err           error // of the last status request; nil before the first
 }
 
-// route is what is known of one shard. Directory.mu guards it.
+// route holds the presumed leader of one shard and its current outage, if any. Directory.mu guards it.
 type route struct {
-	leader       NodeID    // empty: unknown
+	leader       NodeID    // empty if unknown
 	term         uint64    // highest term with a leader in any status; never decreases
-	failingSince time.Time // the first failure since the last success; zero: none
+	failingSince time.Time // first failure since the last success; zero if there is none
 	reason       Reason    // of the last failure
 }
 
-// NewDirectory makes a directory without members.
+// NewDirectory returns a directory without members.
 func NewDirectory(cfg DirectoryConfig) *Directory {
 	ctx, cancel := context.WithCancel(context.Background())
 	d := &Directory{
@@ -98,16 +98,16 @@ func (d *Directory) Close() {
 	<-d.stopped
 }
 
-// Shards is the number of shards of the cluster.
+// Shards returns the number of shards in the cluster.
 func (d *Directory) Shards() int { return len(d.routes) }
 
-// Selling is how many shards have stock, the first ones. Nobody has to ask the others for units.
+// ActiveShards returns the number of active shards. These are the lowest-numbered shards, and only they hold stock.
 func (d *Directory) Selling() int { return int(d.activeShards.Load()) }
 
-// SetSelling sets Selling; until then all sell.
+// SetActiveShards sets the number of active shards. Until the first call, all shards count as active.
 func (d *Directory) SetSelling(shards int) { d.activeShards.Store(int32(shards)) }
 
-// SetMember adds or replaces a node, and asks it for leaders.
+// SetMember adds or replaces a node, and starts a refresh.
 func (d *Directory) SetMember(id NodeID, node Node) {
 	d.mu.Lock()
 	d.members[id] = &member{node: node}
@@ -115,7 +115,7 @@ func (d *Directory) SetMember(id NodeID, node Node) {
 	d.Refresh()
 }
 
-// RemoveMember forgets a node.
+// RemoveMember removes a node, also as the leader of any shard.
 func (d *Directory) RemoveMember(id NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -138,8 +138,7 @@ func (d *Directory) Member(id NodeID) (Node, bool) {
 	return m.node, true
 }
 
-// Leader returns the node that seems to lead a shard. If there is none, it starts a search
-// and returns false.
+// Leader returns the presumed leader of a shard. If no leader is known, it starts a refresh and returns false.
 func (d *Directory) Leader(shard allocator.ShardID) (NodeID, Node, bool) {
 	id, node, ok := d.knownLeader(shard)
 	if !ok {
@@ -148,6 +147,7 @@ func (d *Directory) Leader(shard allocator.ShardID) (NodeID, Node, bool) {
 	return id, node, ok
 }
 
+// knownLeader is like Leader, but does not start a refresh.
 func (d *Directory) knownLeader(shard allocator.ShardID) (NodeID, Node, bool) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -162,7 +162,7 @@ func (d *Directory) knownLeader(shard allocator.ShardID) (NodeID, Node, bool) {
 	return id, m.node, true
 }
 
-// Learn records a hint that leader leads shard. It ignores nodes that are not members.
+// LearnLeader records a hint that leader leads shard. It ignores nodes that are not members.
 func (d *Directory) Learn(shard allocator.ShardID, leader NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -171,9 +171,9 @@ func (d *Directory) Learn(shard allocator.ShardID, leader NodeID) {
 	}
 }
 
-// LearnTerm records another member's statement that leader leads shard in a term. It is
-// ignored if a node has reported that term or a later one itself, and later reports of
-// nodes replace it whatever its term.
+// LearnLeaderInTerm records a second-hand hint that leader leads shard in the given term. The hint is ignored if a
+// node's status has already reported that term or a later one. The hint's term is not stored, so a later status can
+// override the hint whatever its term.
 func (d *Directory) LearnTerm(shard allocator.ShardID, leader NodeID, term uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -183,7 +183,7 @@ func (d *Directory) LearnTerm(shard allocator.ShardID, leader NodeID, term uint6
 	d.routes[shard].leader = leader
 }
 
-// Forget removes node as the leader of shard, if it still is.
+// ForgetLeader clears the leader of shard if it is still the given node.
 func (d *Directory) Forget(shard allocator.ShardID, node NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -192,7 +192,7 @@ func (d *Directory) Forget(shard allocator.ShardID, node NodeID) {
 	}
 }
 
-// Succeeded records that shard works.
+// RecordSuccess records that a request to shard succeeded, which ends any recorded outage.
 func (d *Directory) Succeeded(shard allocator.ShardID) {
 	if int(shard) < len(d.lastSuccess) {
 		d.lastSuccess[shard].Store(int64(time.Since(d.createdAt)))
@@ -207,8 +207,8 @@ func (d *Directory) Succeeded(shard allocator.ShardID) {
 	}
 }
 
-// Failed records that shard could not be used, and why. since is the start of the outage;
-// if it is zero or late, the first failure after the last success counts.
+// RecordFailure records that a request to shard failed, and why. The argument since is the start of the outage, or
+// zero if the caller does not know it. The directory keeps the earliest start since the last success.
 func (d *Directory) Failed(shard allocator.ShardID, reason Reason, since time.Time) {
 	now := time.Now()
 	if since.IsZero() || since.After(now) {
@@ -226,8 +226,8 @@ func (d *Directory) Failed(shard allocator.ShardID, reason Reason, since time.Ti
 	}
 }
 
-// recordNoLeader records that the leader of shard is unknown. An earlier reason is kept,
-// because it explains more.
+// recordNoLeader records a failure because the leader of shard is unknown. It keeps the reason of an earlier
+// failure, which is more informative.
 func (d *Directory) recordNoLeader(shard allocator.ShardID) {
 	reason, _ := d.lastFailure(shard)
 	if reason == ReasonNone {
@@ -236,11 +236,11 @@ func (d *Directory) recordNoLeader(shard allocator.ShardID) {
 	d.Failed(shard, reason, time.Time{})
 }
 
-// Trouble returns why shard can't be used, and since when; zero if it can. The time is the
-// earliest known sign of the outage (a failed request, a broken connection, or a replica
-// here without a leader), so that all reports of it agree. It is never before the last
-// success, because an unused connection or an isolated replica may have been broken long
-// before.
+// Outage returns why shard is unavailable and since when. It returns zero values if the shard is available.
+//
+// The time is the earliest known sign of the outage (a failed request, a broken connection, or a local replica
+// without a leader), so that all reports of the outage agree. The time is never before the last success, because an
+// unused connection or an isolated replica may have been broken long before the outage.
 func (d *Directory) Trouble(shard allocator.ShardID) (Reason, time.Time) {
 	reason, since := d.lastFailure(shard)
 	if since.IsZero() {
@@ -257,7 +257,7 @@ func (d *Directory) Trouble(shard allocator.ShardID) (Reason, time.Time) {
 	return reason, since
 }
 
-// lastFailure returns the recorded failure of a shard.
+// lastFailure returns the reason of the shard's last failure, and the recorded start of its outage.
 func (d *Directory) lastFailure(shard allocator.ShardID) (Reason, time.Time) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -267,23 +267,23 @@ func (d *Directory) lastFailure(shard allocator.ShardID) (Reason, time.Time) {
 	return d.routes[shard].reason, d.routes[shard].failingSince
 }
 
-// Refresh asks all nodes for leaders soon, in the background.
+// Refresh schedules a background query of all nodes for their leaders. It does not block.
 func (d *Directory) Refresh() {
 	select {
 	case d.wake <- struct{}{}:
-	default: // it will be
+	default: // A refresh is already scheduled.
 	}
 }
 
 // MemberStatus is a node's last status, and the error of the last request.
 type MemberStatus struct {
 	Node   NodeID
-	Status Status // the last one known
+	Status Status // the last status received, which may be stale
 	Err    error  // nil if Status is current
 }
 
-// Statuses asks all nodes concurrently, and waits for all answers or until ctx ends. The
-// result is sorted by node ID.
+// Statuses requests the status of all nodes concurrently, and waits for all responses or until ctx ends. The result
+// is sorted by node ID.
 func (d *Directory) Statuses(ctx context.Context) []MemberStatus {
 	ids := d.Members()
 	var wait sync.WaitGroup
@@ -314,7 +314,7 @@ func (d *Directory) Members() []NodeID {
 	return ids
 }
 
-// run asks all nodes whenever a leader is needed, at a limited rate.
+// run performs the scheduled refreshes, at a limited rate, until ctx ends.
 func (d *Directory) run(ctx context.Context) {
 	defer close(d.stopped)
 	var requests sync.WaitGroup
@@ -330,7 +330,8 @@ func (d *Directory) run(ctx context.Context) {
 	}
 }
 
-// refresh asks all nodes that are not being asked already.
+// refresh requests the status of every node that has no background request in progress. It waits at most
+// refreshRoundTimeout. Slower requests continue in the background, tracked by requests.
 func (d *Directory) refresh(ctx context.Context, requests *sync.WaitGroup) {
 	d.metrics.refreshes.Inc()
 	round, done := context.WithTimeout(ctx, refreshRoundTimeout)
@@ -347,11 +348,15 @@ func (d *Directory) refresh(ctx context.Context, requests *sync.WaitGroup) {
 			d.endStatusRequest(id)
 		})
 	}
-	go func() { roundRequests.Wait(); done() }()
+	go func() {
+		roundRequests.Wait()
+		done()
+	}()
 	<-round.Done()
 }
 
-// tryBeginStatusRequest starts a background request for a node's status; false if there is one already.
+// tryBeginStatusRequest marks a node as having a background status request in progress. It returns false if there
+// already is one, or if the node is not a member.
 func (d *Directory) tryBeginStatusRequest(id NodeID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -371,7 +376,7 @@ func (d *Directory) endStatusRequest(id NodeID) {
 	}
 }
 
-// fetchStatus requests a node's status and stores it.
+// fetchStatus requests a node's status, stores it, and updates the leaders from it.
 func (d *Directory) fetchStatus(ctx context.Context, id NodeID) {
 	d.mu.RLock()
 	m, ok := d.members[id]
@@ -382,7 +387,8 @@ func (d *Directory) fetchStatus(ctx context.Context, id NodeID) {
 	status, err := m.node.Status(ctx)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if m.err = err; err != nil || d.members[id] != m { // failed, or replaced meanwhile
+	m.err = err
+	if err != nil || d.members[id] != m { // The request failed, or the member was replaced meanwhile.
 		return
 	}
 	m.status = status
@@ -391,9 +397,9 @@ func (d *Directory) fetchStatus(ctx context.Context, id NodeID) {
 	}
 }
 
-// learnStatus evaluates a node's status of a shard. The newest term counts, and within a
-// term the leader's own status counts more than others'. A node without a leader is
-// ignored: its term may be that of an election which it can't win. d.mu is held.
+// learnStatus updates a shard's route from the status that node id reported. The highest term wins. Within a term,
+// the leader's own status overrides that of other nodes. A status without a leader is ignored, because its term may
+// belong to an election that the node cannot win. The caller must hold d.mu.
 func (d *Directory) learnStatus(id NodeID, s *ShardStatus) {
 	if int(s.Shard) >= len(d.routes) || s.Term < d.routes[s.Shard].term {
 		return

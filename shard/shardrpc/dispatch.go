@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// DefaultTimeout is for requests without a deadline.
+	// DefaultTimeout is the timeout of a proposal that has no deadline.
 	DefaultTimeout = 2 * time.Second
 
-	// If a shard has no usable leader, the dispatcher retries after pauses that
-	// double between these limits, with jitter. The first is a round trip on a
-	// local network; the last makes 20 attempts a second during an election.
+	// minBackoff and maxBackoff bound the pause between retries while a shard has no usable leader. The pause
+	// doubles after each retry, and has jitter. The minimum is about one round trip on a local network. The maximum
+	// allows about 20 attempts per second during an election.
 	minBackoff = time.Millisecond
 	maxBackoff = 50 * time.Millisecond
 )
@@ -29,27 +29,24 @@ const (
 type DispatcherConfig struct {
 	Directory *Directory
 	Metrics   *Metrics // may be nil
-	// MaxUnderWay limits the proposals in flight; 0: the constant MaxUnderWay.
+	// MaxInFlight limits the number of proposals in flight. If it is 0, the limit is DefaultMaxInFlight.
 	MaxUnderWay int
 }
 
-// Dispatcher sends commands to their shard's leader. It follows hints, waits
-// during elections, and retries commands that may not have been applied, until
-// the proposal's deadline.
+// Dispatcher sends commands and reads to the leader of their shard. It follows leader hints, waits during
+// elections, and retries until the deadline.
 //
-// How a proposal ends:
+// The response to an attempt determines what happens next:
+//   - Applied: the result is returned.
+//   - Overloaded, invalid or stock unreachable: the error is returned immediately.
+//   - Moved: the proposal is redirected to the shard that handles it since a split.
+//   - Unknown: the same command is sent again, which is safe unless it is marked NoRetry. After one unknown
+//     outcome, the proposal cannot end as NotApplied, whatever later attempts return.
+//   - A transient failure: the command is retried until the deadline. The response then has the last reason and the
+//     start of the outage.
 //
-//   - applied: the result is returned.
-//   - overloaded, invalid, stock unreachable: returned at once.
-//   - moved: the shard that decides it is asked instead.
-//   - unknown: the same command is sent again, which is safe for all commands
-//     except those marked Once. After one unknown attempt the proposal can't
-//     end as NotApplied, whatever later attempts return.
-//   - otherwise: retried until the deadline, then returned with the last reason
-//     and the start of the outage.
-//
-// There is no goroutine per proposal: it continues in callbacks of nodes and
-// timers. All methods are safe for concurrent use.
+// A proposal has no goroutine of its own. It advances in callbacks from nodes and timers. All methods are safe for
+// concurrent use.
 type Dispatcher struct {
 	dir           *Directory
 	maxInFlight   int
@@ -64,7 +61,7 @@ type Dispatcher struct {
 	closed   bool
 }
 
-// NewDispatcher makes a dispatcher.
+// NewDispatcher returns a dispatcher that finds leaders in cfg.Directory.
 func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
 	m := cfg.Metrics.orUnregistered()
 	d := &Dispatcher{
@@ -78,10 +75,10 @@ func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
 	return d
 }
 
-// Directory is the directory of leaders that the dispatcher uses.
+// Directory returns the directory of leaders that the dispatcher uses.
 func (d *Dispatcher) Directory() *Directory { return d.dir }
 
-// Close ends all proposals in flight and refuses new ones, with ReasonStopping.
+// Close aborts all proposals in flight and rejects later ones with ReasonStopping.
 func (d *Dispatcher) Close() {
 	d.mu.Lock()
 	d.closed = true
@@ -92,13 +89,18 @@ func (d *Dispatcher) Close() {
 	}
 }
 
-// Propose sends a command to the leader of its shard. It does not block. It
-// calls p.Done exactly once, at the deadline at the latest (or a few
-// milliseconds later on a busy machine). A zero deadline means DefaultTimeout. p
-// must not be changed afterwards.
+// Propose sends a command to the leader of its shard, and does not block. It calls p.Done exactly once, no later
+// than the deadline (or a few milliseconds later on a busy machine). A zero deadline means DefaultTimeout. The
+// caller must not modify p afterwards.
 func (d *Dispatcher) Propose(p *Proposal) {
 	now := time.Now()
-	f := &pendingProposal{d: d, p: p, deadline: p.Deadline, maybeApplied: p.unknownReason != ReasonNone, unknownReason: p.unknownReason}
+	f := &pendingProposal{
+		d:             d,
+		p:             p,
+		deadline:      p.Deadline,
+		maybeApplied:  p.unknownReason != ReasonNone,
+		unknownReason: p.unknownReason,
+	}
 	if f.deadline.IsZero() {
 		f.deadline = now.Add(DefaultTimeout)
 	}
@@ -110,8 +112,7 @@ func (d *Dispatcher) Propose(p *Proposal) {
 	f.startAttemptAt(now)
 }
 
-// admit adds f to the proposals in flight, or returns the reason for refusing
-// it.
+// admit adds f to the proposals in flight and returns ReasonNone, or returns the reason for rejecting f.
 func (d *Dispatcher) admit(f *pendingProposal, now time.Time) Reason {
 	switch {
 	case int(f.p.Shard) >= d.dir.Shards():
@@ -125,7 +126,8 @@ func (d *Dispatcher) admit(f *pendingProposal, now time.Time) Reason {
 	case d.closed:
 		return ReasonStopping
 	case d.inFlight.Len() >= d.maxInFlight && !f.p.Final:
-		return ReasonOverloaded // not for Final ones: they move the units that others wait for
+		// NoPull proposals are exempt, because they move the units that other proposals wait for.
+		return ReasonOverloaded
 	}
 	d.nextID++
 	f.id = d.nextID
@@ -133,7 +135,7 @@ func (d *Dispatcher) admit(f *pendingProposal, now time.Time) Reason {
 	return ReasonNone
 }
 
-// removeInFlight removes f from the proposals in flight; false if it has ended already.
+// removeInFlight removes f from the proposals in flight. It returns false if f was already removed.
 func (d *Dispatcher) removeInFlight(f *pendingProposal) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -141,7 +143,7 @@ func (d *Dispatcher) removeInFlight(f *pendingProposal) bool {
 	return ok
 }
 
-// expireOverdue ends the proposals past their deadline.
+// expireOverdue aborts the proposals whose deadline has passed.
 func (d *Dispatcher) expireOverdue() {
 	d.mu.Lock()
 	overdue := d.inFlight.Due(time.Now())
@@ -151,9 +153,8 @@ func (d *Dispatcher) expireOverdue() {
 	}
 }
 
-// finish updates metrics and calls Done. It adds the start of the outage to a
-// failure, if the directory knows it; for another shard's stock only the home
-// shard does.
+// finish updates the metrics and calls p.Done. For a failure, it adds the start of the outage if the directory
+// knows it. With ReasonStockUnreachable, a start time reported by the home shard takes precedence.
 func (d *Dispatcher) finish(p *Proposal, r Response) {
 	d.proposals.count(r)
 	if r.Outcome != Applied && (r.Since.IsZero() || r.Reason != ReasonStockUnreachable) {
@@ -164,9 +165,8 @@ func (d *Dispatcher) finish(p *Proposal, r Response) {
 	p.Done(r)
 }
 
-// Do applies a command and waits for the outcome until ctx ends. Without a
-// deadline it waits DefaultTimeout. If ctx is canceled, the outcome is Unknown,
-// and the command may still be applied.
+// Do proposes a command and waits for the outcome until ctx ends. If ctx has no deadline, Do waits for
+// DefaultTimeout. If ctx is canceled, the outcome is Unknown, and the command may still be applied.
 func (d *Dispatcher) Do(ctx context.Context, shard allocator.ShardID, command []byte) Response {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -182,37 +182,37 @@ func (d *Dispatcher) Do(ctx context.Context, shard allocator.ShardID, command []
 	case <-ctx.Done():
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return <-response // the proposal ends now too, with a better reason
+		return <-response // The proposal expires now too, and has a more specific reason.
 	}
 	abandoned.Store(true)
 	return Response{Outcome: Unknown, Reason: ReasonDeadline, Shard: shard}
 }
 
-// pendingProposal is a proposal in flight.
+// pendingProposal tracks a proposal across all its attempts.
 type pendingProposal struct {
 	d            *Dispatcher
 	p            *Proposal
 	deadline     time.Time
 	id           uint64
-	firstAttempt Proposal // the first attempt; others are rare
+	firstAttempt Proposal // storage for the first attempt, which saves an allocation
 
 	// mu guards the following fields. It is never held while a Node or Done is
 	// called.
 	mu            sync.Mutex
 	finished      bool     // Done was or will be called
 	attempt       int      // number of the last attempt
-	currentNode   NodeID   // node asked by the current attempt; empty if there is none
-	maybeApplied  bool     // an attempt may have been applied
+	currentNode   NodeID   // node that has the current attempt; empty between attempts
+	maybeApplied  bool     // Some attempt had an unknown outcome.
 	unknownReason Reason   // reason of the last unknown outcome
-	followedHint  bool     // the last attempt followed a hint
-	backoffs      int      // pauses so far
+	followedHint  bool     // The last retry followed a leader hint.
+	backoffs      int      // number of pauses so far
 	lastResponse  Response // outcome of the last attempt
 }
 
-// startAttempt starts the next attempt, if a leader is known.
+// startAttempt sends the proposal to the presumed leader, or schedules a retry if no leader is known.
 func (f *pendingProposal) startAttempt() { f.startAttemptAt(time.Now()) }
 
-// startAttemptAt is try for a caller that has just read the clock.
+// startAttemptAt is like startAttempt, for a caller that has just read the clock.
 func (f *pendingProposal) startAttemptAt(now time.Time) {
 	if f.shouldAbandon() {
 		if f.d.removeInFlight(f) {
@@ -236,7 +236,7 @@ func (f *pendingProposal) startAttemptAt(now time.Time) {
 	f.mu.Unlock()
 
 	p := &f.firstAttempt
-	if attempt > 1 { // the first node may still use f.first
+	if attempt > 1 { // The first node may still be using f.firstAttempt.
 		p = new(Proposal)
 	}
 	*p = *f.p
@@ -248,12 +248,13 @@ func (f *pendingProposal) startAttemptAt(now time.Time) {
 	node.Propose(p)
 }
 
-// traceAttempt makes an attempt at a node a step of the proposal's request.
+// traceAttempt creates a child span for an attempt at node, and wraps p.Done to end that span.
 func (p *Proposal) traceAttempt(node NodeID) {
 	span, done := p.Span.Start("propose"), p.Done
 	span.Text("stockade.node", string(node))
 	span.Number("stockade.shard", int64(p.Shard))
-	p.Span, p.Done = span, func(r Response) {
+	p.Span = span
+	p.Done = func(r Response) {
 		if r.Outcome != Applied {
 			span.Text("stockade.outcome", r.Outcome.String()+": "+r.Reason.String())
 		}
@@ -262,7 +263,8 @@ func (p *Proposal) traceAttempt(node NodeID) {
 	}
 }
 
-// shouldAbandon reports whether to stop retrying because nobody waits for the outcome.
+// shouldAbandon reports whether to stop retrying because the caller has stopped waiting. An unkeyed reservation
+// that may have been applied is never abandoned.
 func (f *pendingProposal) shouldAbandon() bool {
 	if f.p.Abandoned == nil || !f.p.Abandoned.Load() {
 		return false
@@ -272,16 +274,15 @@ func (f *pendingProposal) shouldAbandon() bool {
 	return !f.maybeApplied || !f.p.Unkeyed
 }
 
-// attemptDeadline is the deadline of an attempt, slightly before the proposal's.
-// So a node that has not applied the command can still report that in time;
-// otherwise the outcome would be unknown.
+// attemptDeadline returns the deadline of an attempt, which is slightly before the proposal's deadline. The margin
+// lets a node that has not applied the command report that in time. Otherwise the outcome would be unknown.
 func attemptDeadline(now, deadline time.Time) time.Time {
-	const share = 8
-	return deadline.Add(-min(deadline.Sub(now)/share, maxBackoff))
+	const marginDivisor = 8
+	return deadline.Add(-min(deadline.Sub(now)/marginDivisor, maxBackoff))
 }
 
-// handleResponse processes an attempt's outcome. It ignores answers to earlier
-// attempts and repeated ones, which would be bugs of a node.
+// handleResponse processes the response to an attempt. It ignores duplicate responses and responses to earlier
+// attempts, which only a faulty node would send.
 func (f *pendingProposal) handleResponse(attempt int, r Response) {
 	f.d.attempts.count(r)
 	if r.Reason != ReasonStockUnreachable && r.Reason != ReasonMoved {
@@ -311,8 +312,8 @@ func (f *pendingProposal) handleResponse(attempt int, r Response) {
 	}
 }
 
-// followHint tries the hinted node at once, but not twice in a row: two nodes may
-// name each other.
+// followHint retries immediately at the hinted leader. After a second hint in a row it backs off instead, because
+// two nodes may name each other as the leader.
 func (f *pendingProposal) followHint(r Response) {
 	f.mu.Lock()
 	again := f.followedHint
@@ -325,8 +326,8 @@ func (f *pendingProposal) followHint(r Response) {
 	f.startAttempt()
 }
 
-// retryWithoutLeader retries later. An earlier attempt's reason is kept, because it
-// explains more than that no leader is known.
+// retryWithoutLeader schedules a retry because no leader is known. It keeps the reason of an earlier attempt, which
+// is more informative.
 func (f *pendingProposal) retryWithoutLeader() {
 	f.mu.Lock()
 	if f.lastResponse.Reason == ReasonNone {
@@ -337,7 +338,7 @@ func (f *pendingProposal) retryWithoutLeader() {
 	f.retryAfterBackoff(last)
 }
 
-// retryAfterBackoff retries after a pause.
+// retryAfterBackoff records the failure r in the directory, and schedules the next attempt after a pause.
 func (f *pendingProposal) retryAfterBackoff(r Response) {
 	f.d.dir.Failed(f.p.Shard, r.Reason, r.Since)
 	f.mu.Lock()
@@ -350,37 +351,43 @@ func (f *pendingProposal) retryAfterBackoff(r Response) {
 	time.AfterFunc(pause/2+rand.N(pause/2), f.startAttempt)
 }
 
-// complete ends the proposal with the last attempt's outcome.
+// complete finishes the proposal with the response r, or redirects it if r has ReasonMoved. If any attempt may have
+// been applied, a failure is reported as Unknown.
 func (f *pendingProposal) complete(r Response) {
 	if !f.d.removeInFlight(f) {
 		return
 	}
 	f.mu.Lock()
 	f.finished = true
-	elsewhere, doubt := r.Outcome == NotApplied && r.Reason == ReasonMoved, ReasonNone
+	moved := r.Outcome == NotApplied && r.Reason == ReasonMoved
+	unknownReason := ReasonNone
 	if f.maybeApplied && r.Outcome != Applied {
-		doubt = f.unknownReason
+		unknownReason = f.unknownReason
 		r.Outcome, r.Reason = Unknown, f.unknownReason
 	}
 	f.mu.Unlock()
 	f.d.inFlightGauge.Dec()
-	if elsewhere {
-		f.redirect(r.Shard, doubt)
+	if moved {
+		f.redirect(r.Shard, unknownReason)
 		return
 	}
 	f.d.finish(f.p, r)
 }
 
-// redirect goes on at another shard, which decides the proposal since the cluster was split. doubt is why an attempt may
-// have been applied.
+// redirect proposes the command again at the shard that handles it since the cluster was split. If an earlier
+// attempt may have been applied, unknownReason is the reason of that attempt.
 func (f *pendingProposal) redirect(to allocator.ShardID, unknownReason Reason) {
 	next := *f.p
-	next.Cleared, next.Shard, next.Deadline, next.unknownReason = f.p.Shard == 0, to, f.deadline, unknownReason
+	next.Cleared = f.p.Shard == 0
+	next.Shard = to
+	next.Deadline = f.deadline
+	next.unknownReason = unknownReason
 	f.d.Propose(&next)
 }
 
-// abort ends a proposal, already removed from those in flight, at its deadline.
-// It prefers the reason of the last failure to reason.
+// abort finishes a proposal that has expired or was abandoned, or whose dispatcher is closing. The caller has
+// already removed f from the proposals in flight. ReasonDeadline is replaced by the reason of the last failure, if
+// there is one.
 func (f *pendingProposal) abort(reason Reason) {
 	f.mu.Lock()
 	f.finished = true
@@ -398,17 +405,16 @@ func (f *pendingProposal) abort(reason Reason) {
 	f.d.finish(f.p, r)
 }
 
-// retryAction is what to do after an attempt.
+// retryAction is what the dispatcher does after an attempt.
 type retryAction uint8
 
 const (
-	actionComplete   retryAction = iota // end the proposal
-	actionFollowHint                    // try the hinted node at once
+	actionComplete   retryAction = iota // complete the proposal
+	actionFollowHint                    // retry immediately at the hinted leader
 	actionBackOff                       // retry after a pause
 )
 
-// nextAction decides what to do after an attempt. No other code decides about
-// retries.
+// nextAction decides whether and how to retry after the response r. It is the only place that makes this decision.
 func nextAction(r Response, noRetry bool) retryAction {
 	switch {
 	case r.Outcome == Applied:
@@ -421,7 +427,7 @@ func nextAction(r Response, noRetry bool) retryAction {
 	return actionBackOff
 }
 
-// actionAfterNotApplied retries if the reason may be temporary or limited to one node.
+// actionAfterNotApplied chooses a retry if the reason may be transient or specific to one node.
 func actionAfterNotApplied(r Response) retryAction {
 	switch r.Reason {
 	case ReasonNotLeader:
@@ -436,7 +442,7 @@ func actionAfterNotApplied(r Response) retryAction {
 	}
 }
 
-// updateDirectory updates the directory from an attempt's outcome.
+// updateDirectory records what the response r from node from reveals about the shard's leader and availability.
 func (d *Dispatcher) updateDirectory(shard allocator.ShardID, from NodeID, r Response) {
 	if r.Outcome == Applied {
 		d.dir.Succeeded(shard)
@@ -452,6 +458,6 @@ func (d *Dispatcher) updateDirectory(shard allocator.ShardID, from NodeID, r Res
 		d.dir.Forget(shard, from)
 	case ReasonDeadline:
 		d.dir.Failed(shard, r.Reason, r.Since)
-	default: // does not concern the leader
+	default: // The other reasons say nothing about the leader.
 	}
 }

@@ -1,21 +1,19 @@
-// Package shardrpc is the protocol between routers and nodes: its contract, its transport, and the
-// client that finds a shard's leader.
+// Package shardrpc defines the protocol between routers and nodes. It contains the request and response types,
+// their transport, and the Dispatcher, which finds a shard's leader.
 //
-// A proposal has three outcomes: applied, not applied, unknown. Unknown means that the command may
-// be applied, now or later; it may only be retried unchanged.
+// A proposal has one of three outcomes: applied, not applied, or unknown. Unknown means that the command may be
+// applied, now or later. Such a command may only be retried unchanged.
 //
-// From the bottom up:
-//
-//   - contract.go: Node and its requests, whose names are the format of their JSON; limits.go: their limits;
-//   - client.go: a Node in another process. Frequent requests use package peernet (proposals.go,
-//     levelstream.go), others are HTTP requests of package peerhttp (server.go);
-//   - directory.go, clock.go: which node leads which shard, and what time it is for them;
-//   - dispatch.go: sends a command to its leader, with retries until the deadline; gather.go: the
-//     same for reads.
+// The layers, from the bottom up:
+//   - contract.go defines Node and its requests, whose JSON tags are the wire format. limits.go has their limits.
+//   - client.go implements Node for a node in another process. Frequent requests use package peernet
+//     (remote_proposal.go, levelstream.go). The others use package peerhttp (server.go).
+//   - directory.go and clock.go track the leader of each shard and the log time.
+//   - dispatch.go sends a command to its leader, and retries until the deadline. reads.go does the same for reads.
 //
 // Only the Dispatcher retries.
 //
-// Deadlines are sent as remaining time and count from arrival, so that nodes need no common clock.
-// The network delay is not included: a request may be applied that much after its caller has given
-// up, and then has the correct outcome "unknown".
+// Deadlines are sent as the remaining time, which counts from the request's arrival, so nodes need no common clock.
+// The network delay is not subtracted. A command can therefore be applied that much later than its caller's
+// deadline, which is consistent with the outcome "unknown" that the caller has received.
 package shardrpc

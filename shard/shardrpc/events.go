@@ -9,16 +9,17 @@ import (
 )
 
 const (
-	// eventsTimeout limits the time for an answer with events that a replica keeps.
+	// eventsTimeout limits a read of retained events. It does not apply to a read that starts with a snapshot.
 	eventsTimeout = time.Second
-	// nodeLostAfter is how long a node may be unreachable and still be expected to have events that no
-	// other has: longer than a restart takes.
+	// nodeLostAfter is how long an unreachable node is still expected to return with events that no other node has.
+	// It is longer than a restart takes.
 	nodeLostAfter = 30 * time.Second
 )
 
-// Events reads what has changed in a shard from a position on, from any replica, and returns the
-// position behind it; see Node.Events. It does not wait for events, and does not retry. It fails with
-// events.ErrGone if no replica has them any more, else with an *UnavailableError, or the error of take.
+// ReadEvents reads a shard's events from r.From onward, from any replica, and returns the position after them.
+// Node.ReadEvents describes consume. ReadEvents tries each node once, and does not wait for new events. It fails
+// with events.ErrGone if no replica retains the events, with the error that consume returned, or with an
+// *UnavailableError.
 //
 // A stream that starts at events.Now or with a snapshot starts after every write that was acknowledged before the
 // call. A follower may not have applied those writes yet, so the leader determines the earliest start.
@@ -66,8 +67,8 @@ func (d *Dispatcher) Events(ctx context.Context, r EventsRequest, consume func(e
 	return r.From, d.unavailableError(r.Shard)
 }
 
-// eventSources lists the nodes to ask for events: the one in this process, which costs least, then the
-// leader, then the others, but for those that seem to be lost.
+// eventSources lists the nodes to ask for events, in order of preference: the local node, which is the cheapest,
+// then the leader, then the others. It omits other nodes that have been unreachable for nodeLostAfter.
 func (d *Directory) eventSources(r EventsRequest) []Node {
 	d.mu.RLock()
 	defer d.mu.RUnlock()

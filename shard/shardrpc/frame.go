@@ -11,16 +11,16 @@ import (
 	"stockade/internal/trace"
 )
 
-// The format of proposals and answers. Each is the body of a peernet frame, whose header has the
-// shard and the call's number. Numbers are unsigned varints of encoding/binary unless a width is
-// given.
+// This file defines the wire format of proposals and their responses. Each is the body of a peernet frame, whose
+// header has the shard and the call ID. A "number" is an unsigned varint as in encoding/binary.
 //
 //	request:
-//	  flags    1 byte    bit 0: final; bit 1: wait follows; bit 2: claims follow; bit 3: span follows; bit 4: cleared; the others are 0
+//	  flags    1 byte    bit 0: NoPull; bit 1: wait follows; bit 2: demands follow; bit 3: span follows;
+//	                     bit 4: RedirectedFromShard0; the other bits are 0
 //	  timeout  number    milliseconds left, at most MaxTimeout
 //	  wait     number    milliseconds left to wait for units, at most MaxTimeout
-//	  claims   number, at most MaxClaims; then for each
-//	    parked number    log time in milliseconds, at most maxLogTime
+//	  demands  number, at most MaxWaitingDemands; then for each
+//	    since  number    log time in milliseconds, at most maxLogTime
 //	    units  number    at most allocator.MaxOnHand
 //	  span     24 bytes  see trace.Span.ID
 //	  command  to the end, at most allocator.MaxCommandLen bytes
@@ -30,11 +30,11 @@ import (
 //	  reason   1 byte    a Reason
 //	  shard    number    below allocator.MaxShards
 //	  leader   1 byte, then that many bytes, at most MaxNodeIDLen
-//	  age      number    0 if Since is unknown, else 1 + milliseconds since then
+//	  age      number    1 + milliseconds since UnavailableSince, or 0 if that is unknown
 //	  result   to the end, at most MaxResultLen bytes
 //
-// Times are sent as durations, because nodes' clocks differ; those of a proposal count from its
-// arrival. The greeting of the connection has the version.
+// Times are sent as durations, because the clocks of nodes differ. The durations of a proposal count from its
+// arrival. The format version is part of the connection's handshake.
 
 const (
 	flagNoPull = 1 << iota
@@ -45,13 +45,14 @@ const (
 	flagsKnown     = flagNoPull | flagWait | flagDemands | flagSpan | flagRedirected
 )
 
-// maxLogTime is the latest valid log time, after the year 9999.
+// maxLogTime is the largest valid log time in milliseconds, which is after the year 9999.
 const maxLogTime = 1 << 50
 
-// maxOutageAge is the largest valid age of Since, in milliseconds: 100 years, which fits a time.Duration.
+// maxOutageAge is the largest valid age of Response.UnavailableSince, in milliseconds. It is 100 years, which fits
+// in a time.Duration.
 const maxOutageAge = 100 * 365 * 24 * 3600 * 1000
 
-// Errors of reading a frame; each wraps errFrame.
+// These errors report a malformed frame. The specific ones wrap errFrame.
 var (
 	errFrame          = errors.New("corrupt frame")
 	errTruncated      = fmt.Errorf("%w: truncated", errFrame)
@@ -60,28 +61,30 @@ var (
 	errUnknownOutcome = fmt.Errorf("%w: unknown outcome or reason", errFrame)
 )
 
-// wireRequest is an encoded proposal.
+// wireRequest holds the fields of a proposal that are sent to another node.
 type wireRequest struct {
 	noPull     bool
 	redirected bool
 	timeout    time.Duration // whole milliseconds
-	wait       time.Duration // whole milliseconds; 0: does not wait for units
+	wait       time.Duration // whole milliseconds; 0 if the proposal does not wait for units
 	demands    []Claim
-	spanID     []byte // nil: the request is not traced
+	spanID     []byte // nil if the request is not traced
 	command    []byte
 }
 
-// wireResponse is an encoded answer.
+// wireResponse is a Response prepared for sending to another node.
 type wireResponse struct {
-	outageAge uint64 // as in the format
+	outageAge uint64 // the "age" field of the wire format
 	Response
 }
 
-// maxHeaderLen limits an item without its command or result.
+// maxHeaderLen is an upper bound of the encoded size of a request or response, without its demands, span, command
+// or result.
 const maxHeaderLen = 8*binary.MaxVarintLen64 + 3 + MaxNodeIDLen
 
 const maxDemandLen = 2 * binary.MaxVarintLen64
 
+// size returns an upper bound of the request's encoded size.
 func (r wireRequest) size() int {
 	return maxHeaderLen + len(r.demands)*maxDemandLen + len(r.spanID) + len(r.command)
 }
@@ -126,7 +129,7 @@ func appendDemands(b []byte, demands []Claim) []byte {
 	return b
 }
 
-// clampedMillis rounds a duration to the format's range.
+// clampedMillis converts d to whole milliseconds, clamped to the range from 0 to MaxTimeout.
 func clampedMillis(d time.Duration) uint64 {
 	return uint64(min(max(d, 0), MaxTimeout) / time.Millisecond)
 }
@@ -144,8 +147,8 @@ func (r wireResponse) AppendTo(b []byte) []byte {
 	return append(b, r.Result...)
 }
 
-// toWireResponse adapts r to the format. It drops a leader hint that is too long. If the result is
-// too long, the outcome becomes unknown.
+// toWireResponse makes r fit the wire format. It drops a leader hint that is too long. If the result is too long,
+// or the outcome or reason is invalid, the outcome becomes Unknown.
 func toWireResponse(r Response, now time.Time) wireResponse {
 	if len(r.Leader) > MaxNodeIDLen {
 		r.Leader = ""
@@ -160,7 +163,8 @@ func toWireResponse(r Response, now time.Time) wireResponse {
 	return item
 }
 
-// frameDecoder decodes a body. The slices that it returns point into it.
+// frameDecoder decodes the body of a frame, and keeps the first error. The slices that it returns point into the
+// body.
 type frameDecoder struct {
 	b   []byte
 	err error
@@ -172,7 +176,7 @@ func (r *frameDecoder) fail(err error) {
 	}
 }
 
-// uvarint reads a varint of at most limit.
+// uvarint reads an unsigned varint, and fails if the value exceeds limit.
 func (r *frameDecoder) uvarint(limit uint64) uint64 {
 	v, n := binary.Uvarint(r.b)
 	switch {
@@ -221,12 +225,12 @@ func (r *frameDecoder) demands() (all []Claim) {
 	return all
 }
 
-// duration reads milliseconds up to MaxTimeout.
+// duration reads a number of milliseconds, and fails if it exceeds MaxTimeout.
 func (r *frameDecoder) duration() time.Duration {
 	return time.Duration(r.uvarint(uint64(MaxTimeout/time.Millisecond))) * time.Millisecond
 }
 
-// rest returns the remaining bytes, at most limit.
+// rest returns the remaining bytes, and fails if there are more than limit.
 func (r *frameDecoder) rest(limit int) []byte {
 	if len(r.b) > limit {
 		r.fail(errOutOfRange)
@@ -234,7 +238,7 @@ func (r *frameDecoder) rest(limit int) []byte {
 	return r.b
 }
 
-// decodeRequest decodes a request, whose command points into b.
+// decodeRequest decodes a request. The command and the span ID in the result point into b.
 func decodeRequest(b []byte) (wireRequest, error) {
 	r := frameDecoder{b: b}
 	flags := r.byte()
@@ -255,7 +259,7 @@ func decodeRequest(b []byte) (wireRequest, error) {
 	return item, r.err
 }
 
-// decodeResponse decodes a response, which does not point into b.
+// decodeResponse decodes a response. The result does not point into b.
 func decodeResponse(b []byte, now time.Time) (Response, error) {
 	r := frameDecoder{b: b}
 	v := Response{Outcome: Outcome(r.byte()), Reason: Reason(r.byte())}

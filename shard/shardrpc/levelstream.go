@@ -13,26 +13,27 @@ import (
 	"stockade/shard/transport/peernet"
 )
 
-// Polls for levels are peernet requests with JSON documents. A stream ends with its connection, or when
-// maxLevelStreams newer ones were opened on it.
+// maxLevelStreams limits the level streams of one connection. Opening one more ends the oldest. A stream also ends
+// when its connection closes.
 const maxLevelStreams = 4
 
 var errNoStream = errors.New("the stock level stream has ended")
 
-// levelsStreamRequest is a LevelsRequest on a stream.
+// levelsStreamRequest is the wire form of a poll: a LevelsRequest with the ID of its stream. It is sent as JSON in
+// a peernet request.
 type levelsStreamRequest struct {
 	Stream uint64 `json:"Stream"`
 	LevelsRequest
 }
 
-// clientLevelStream is a LevelStream on a connection.
+// clientLevelStream implements LevelStream over a peernet connection.
 type clientLevelStream struct {
 	client *Client
 	conn   *peernet.Conn
 	stream uint64
 }
 
-// Levels implements Node.
+// OpenLevelStream implements Node. The node creates its side of the stream at the first poll.
 func (c *Client) Levels(context.Context) (LevelStream, error) {
 	conn := c.peer.Current()
 	if conn == nil {
@@ -41,13 +42,13 @@ func (c *Client) Levels(context.Context) (LevelStream, error) {
 	return &clientLevelStream{c, conn, c.levelStreamCount.Add(1)}, nil
 }
 
-// pendingPoll is a request on a stream.
+// pendingPoll receives the response to one poll.
 type pendingPoll struct {
 	body []byte
 	done chan error // buffered
 }
 
-// Answered implements peernet.Caller.
+// HandleResponse implements peernet.ResponseHandler.
 func (p *pendingPoll) Answered(body []byte, err error) {
 	p.body = bytes.Clone(body)
 	p.done <- err
@@ -99,16 +100,17 @@ type levelServer struct {
 	streams map[*peernet.Conn][]*serverLevelStream // oldest first
 }
 
-// serverLevelStream is the server's side of a stream.
+// serverLevelStream is the server's side of a level stream.
 type serverLevelStream struct {
 	stream uint64
 	mu     sync.Mutex // guards levels
 	levels LevelStream
 }
 
-// serve answers a poll on a goroutine of its own, because it may take a while.
+// serve handles a poll on its own goroutine, because a poll can block.
 func (s *levelServer) serve(r peernet.Request) error {
-	body, from, call := r.Keep(), r.From, r.Call
+	body := r.Keep()
+	from, call := r.From, r.Call
 	return s.endpoint.Go(func(ctx context.Context) {
 		response, err := s.handlePoll(ctx, from, body)
 		if err != nil {
@@ -119,6 +121,7 @@ func (s *levelServer) serve(r peernet.Request) error {
 	})
 }
 
+// handlePoll decodes and executes a poll, and returns the encoded response.
 func (s *levelServer) handlePoll(ctx context.Context, from *peernet.Conn, body []byte) ([]byte, error) {
 	var r levelsStreamRequest
 	if err := peerhttp.Decode(body, &r); err != nil {
@@ -140,8 +143,11 @@ func (s *levelServer) handlePoll(ctx context.Context, from *peernet.Conn, body [
 	return peerhttp.Encode(reply)
 }
 
-// findOrOpenStream returns a stream of a connection; its first poll opens it.
-func (s *levelServer) findOrOpenStream(ctx context.Context, from *peernet.Conn, stream uint64, first bool) (*serverLevelStream, error) {
+// findOrOpenStream returns the connection's stream with the given ID. If the stream does not exist and this is its
+// first poll, findOrOpenStream opens it.
+func (s *levelServer) findOrOpenStream(
+	ctx context.Context, from *peernet.Conn, stream uint64, first bool,
+) (*serverLevelStream, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, served := range s.streams[from] {

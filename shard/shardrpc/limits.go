@@ -2,23 +2,23 @@ package shardrpc
 
 import "time"
 
-// Limits of the contract. Each bounds what one peer can make another one hold.
+// These limits of the protocol bound the memory that one peer can make another peer use.
 const (
-	// MaxNodeIDLen bounds the bytes of a NodeID, or of a server's id in Raft: a host name's
-	// label, and a suffix.
+	// MaxNodeIDLen limits the length of a NodeID or a Raft server ID in bytes. It allows for a DNS label and a
+	// suffix.
 	MaxNodeIDLen = 72
 
-	// MaxResultLen bounds the bytes of an encoded result. The largest, a refusal
-	// that speaks of a reservation of 32 lines, has less than 8 KiB.
+	// MaxResultLen limits the size of an encoded result in bytes. The largest result, a rejection that includes a
+	// reservation with 32 lines, is smaller than 8 KiB.
 	MaxResultLen = 64 * 1024
 
 	// MaxTimeout limits the time for a proposal. The longest deadline of the public API is 30 s;
 	// internal requests have shorter ones.
 	MaxTimeout = 10 * time.Minute
 
-	// MaxUnderWay limits the proposals that a Dispatcher has in flight, except Final ones. At
-	// 300,000 proposals a second and the usual deadline of 2 s, more could not end in time; 65,536
-	// take about 30 MB.
+	// DefaultMaxInFlight limits the proposals that a Dispatcher has in flight, except NoPull proposals. At 300,000
+	// proposals per second and the usual deadline of 2 s, more could not complete in time. The 65,536 proposals use
+	// about 30 MB.
 	MaxUnderWay = 65_536
 
 	// MaxBucketsPerRequest limits the shards of one BucketsRequest. A report has a vector with
@@ -26,40 +26,42 @@ const (
 	// = 2 MiB.
 	MaxBucketsPerRequest = 64
 
-	// MaxLook limits the SKUs of one BucketsRequest: with their levels in 64 shards of 64 they take some
-	// 10 MiB.
+	// MaxSKUsPerRead limits the SKUs of one BucketsRequest. In a cluster of 64 shards, their levels in all shards
+	// take about 10 MiB.
 	MaxLook = 256
 
-	// MaxHistory limits a question for Node.History: nodes take requests of 128 KiB, in which it is base64.
+	// MaxHistoryRequestSize limits a request to Node.CallSalesHistory, in bytes. The request is sent as base64, and
+	// nodes accept HTTP requests of up to 128 KiB.
 	MaxHistory = 64 << 10
 
-	// MaxSKUsPerRequest limits the rows of one SKUsRequest: 1,000 rows of less than 256 B are 256
-	// KiB.
+	// MaxSKUsPerRequest limits the rows of a ListSKUsRequest and the SKUs of a SKULookupRequest. A row is smaller
+	// than 256 B, so 1,000 rows take at most 256 KiB.
 	MaxSKUsPerRequest = 1000
 
-	// MaxOpenPerRequest limits the reservations of one OpenRequest: with 32 lines each they have up
-	// to 1 MiB.
+	// MaxSearchResults limits the reservations that one SearchRequest returns. With 32 lines each, they take up to
+	// 1 MiB.
 	MaxOpenPerRequest = 250
 
-	// MaxLevels limits the SKUs of one level stream: those that a node is selling out, or selling
-	// without keys. 1,024 levels of 1,024 shards take some 100 MB in the subscriber.
+	// MaxSKUsPerLevelStream limits the SKUs of one level stream. A node subscribes to the SKUs that are selling
+	// out, or that are reserved without idempotency keys. The levels of 1,024 SKUs in 1,024 shards take about 100
+	// MB in the subscriber.
 	MaxLevels = 1024
 
-	// MaxClaims limits the claims of one TransferOut.
+	// MaxWaitingDemands limits the length of Proposal.Demands.
 	MaxClaims = 32
 )
 
 const (
-	// maxPendingPerConn limits the unanswered proposals of one connection. It is what one router sends at
-	// most: 16,384 in flight, and twice 8,192 that wait for units. More are refused, except Final
-	// ones, which may bring the units that the others wait for, and of which there are few.
+	// maxPendingPerConn limits the pending proposals that a node accepts on one connection. It is the most that one
+	// router sends: 16,384 in flight, and twice 8,192 that wait for units. Further proposals are rejected. NoPull
+	// proposals are exempt, because they are few and may bring the units that the others wait for.
 	maxPendingPerConn = 32_768
 
-	// maxPendingPerClient limits the unanswered proposals of one client, except Final ones: what a
-	// node accepts per connection, and as many in transit.
+	// maxPendingPerClient limits the pending proposals of one Client, except NoPull proposals. It allows for as
+	// many as a node accepts per connection, and as many again on the network.
 	maxPendingPerClient = 2 * maxPendingPerConn
 
-	// maxDemandRate limits a shard's demand in units per second: the largest quantity, a hundred thousand
-	// times.
+	// maxDemandRate is the highest plausible demand at one shard, in units per second. It is 100,000 times the
+	// largest quantity.
 	maxDemandRate = 1e14
 )

@@ -16,8 +16,8 @@ type Metrics struct {
 	readRounds prometheus.Counter
 }
 
-// NewMetrics creates the metrics and registers them with r unless it is nil. It
-// panics if r has them already.
+// NewMetrics creates the metrics, and registers them with r unless r is nil. It panics if they are already
+// registered.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		connects: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -51,7 +51,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	return m
 }
 
-// orUnregistered allows nil Metrics.
+// orUnregistered returns m, or a new set of unregistered metrics if m is nil.
 func (m *Metrics) orUnregistered() *Metrics {
 	if m == nil {
 		return NewMetrics(nil)
@@ -59,11 +59,10 @@ func (m *Metrics) orUnregistered() *Metrics {
 	return m
 }
 
-// Connect counts an event of a connection to a node: opened, failed to open, or
-// broken.
+// CountConnectionEvent counts an event on a connection to a node. The result is "opened", "failed" or "broken".
 func (m *Metrics) Connect(result string) { m.connects.WithLabelValues(result).Inc() }
 
-// outcomeCounters counts by outcome and reason without looking up labels.
+// outcomeCounters holds one counter per outcome and reason, which avoids a label lookup for each proposal.
 type outcomeCounters [Unknown + 1][outcome.Reasons]prometheus.Counter
 
 func newOutcomeCounters(v *prometheus.CounterVec) *outcomeCounters {

@@ -11,14 +11,14 @@ import (
 	"stockade/internal/sleep"
 )
 
-// UnavailableError means that a shard did not answer in time.
+// UnavailableError reports that a shard did not respond in time.
 type UnavailableError struct {
 	Shard  allocator.ShardID
 	Reason Reason
-	Since  time.Time // zero if unknown
+	Since  time.Time // start of the outage; zero if unknown
 }
 
-// Error says it in a sentence.
+// Error implements error.
 func (e *UnavailableError) Error() string {
 	s := fmt.Sprintf("shard %d is unavailable: %s", e.Shard, e.Reason.Phrase())
 	if !e.Since.IsZero() {
@@ -27,7 +27,7 @@ func (e *UnavailableError) Error() string {
 	return s
 }
 
-// unavailableError describes the known outage of a shard.
+// unavailableError returns an error that describes the shard's outage as the directory knows it.
 func (d *Dispatcher) unavailableError(shard allocator.ShardID) *UnavailableError {
 	reason, since := d.dir.Trouble(shard)
 	if reason == ReasonNone {
@@ -36,46 +36,56 @@ func (d *Dispatcher) unavailableError(shard allocator.ShardID) *UnavailableError
 	return &UnavailableError{Shard: shard, Reason: reason, Since: since}
 }
 
-// Gathered is the result of asking all shards for one SKU.
+// CutResult is the result of reading one SKU from all active shards.
 type Gathered struct {
-	allocator.Cut                     // a report of each shard that answered, in order
-	Waiting       []int               // for each report: how many requests are waiting there
-	Missing       []allocator.ShardID // the shards that did not answer
+	allocator.Cut                     // one report per shard that responded, in shard order
+	Waiting       []int               // number of requests in the wait queue, for each report
+	Missing       []allocator.ShardID // the shards that did not respond
 }
 
-// Buckets reads sku from every shard in use, with one concurrent request per leader's
-// node. It retries missing shards until ctx ends, and then lists them in
-// Missing. If none is missing, the cut has one report per shard, in order.
+// ReadBuckets reads sku from every active shard, with one concurrent request per leader node. It retries until ctx
+// ends, and then lists the shards that have not responded in Missing. If no shard is missing, the cut has one
+// report per shard, in order. If strong is true, the read is linearizable.
 func (d *Dispatcher) Buckets(ctx context.Context, sku allocator.SKU, strong bool) Gathered {
-	g := &bucketRead{d: d, request: BucketsRequest{SKU: sku, Strong: strong}, responses: make([]BucketAnswer, d.dir.Selling())}
+	g := &bucketRead{
+		d:         d,
+		request:   BucketsRequest{SKU: sku, Strong: strong},
+		responses: make([]BucketAnswer, d.dir.Selling()),
+	}
 	return g.run(ctx)
 }
 
-// Look reads some SKUs, at most MaxLook, from every shard, as Buckets does one: with what is for sale, held, sold
-// and under way of each, their metadata if they shall be described, and without what only an audit needs.
+// ReadLevels is like ReadBuckets for up to MaxSKUsPerRead SKUs, and returns one result per SKU. The reports have
+// the available, reserved, committed and in-transit units, and optionally the metadata. They may omit the fields
+// that only a stock reconciliation needs.
 func (d *Dispatcher) Look(ctx context.Context, skus []allocator.SKU, withMetadata bool) []Gathered {
-	g := &bucketRead{d: d, request: BucketsRequest{SKU: skus[0], More: skus[1:], Described: withMetadata}, responses: make([]BucketAnswer, d.dir.Selling())}
+	g := &bucketRead{
+		d:         d,
+		request:   BucketsRequest{SKU: skus[0], More: skus[1:], Described: withMetadata},
+		responses: make([]BucketAnswer, d.dir.Selling()),
+	}
 	all := make([]Gathered, len(skus))
 	all[0] = g.run(ctx)
 	for i, sku := range skus[1:] {
-		var ok bool
-		if all[i+1], ok = g.extraSKUResult(i, all[0].Missing); !ok {
-			all[i+1] = d.Buckets(ctx, sku, false)
+		result, ok := g.extraSKUResult(i, all[0].Missing)
+		if !ok {
+			result = d.Buckets(ctx, sku, false)
 		}
+		all[i+1] = result
 	}
 	return all
 }
 
-// bucketRead is the state of one call of Buckets.
+// bucketRead is the state of one read of buckets from all active shards.
 type bucketRead struct {
 	d       *Dispatcher
-	request BucketsRequest // of each node, for its shards
+	request BucketsRequest // template for each node's request, without Shards
 
 	mu        sync.Mutex
-	responses []BucketAnswer // by shard; those without a report are missing
+	responses []BucketAnswer // indexed by shard; a shard without a report is missing
 }
 
-// run asks until all shards have answered, or ctx ends.
+// run repeats rounds of requests, with backoff, until all shards have responded or ctx ends.
 func (g *bucketRead) run(ctx context.Context) Gathered {
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
 		g.runRound(ctx)
@@ -90,7 +100,8 @@ func (g *bucketRead) run(ctx context.Context) Gathered {
 	}
 }
 
-// extraSKUResult is what run found of a further SKU; false: a node of an older version has skipped it.
+// extraSKUResult returns the result that run received for element i of the request's ExtraSKUs. It returns false if
+// a node of an older release ignored that SKU.
 func (g *bucketRead) extraSKUResult(i int, missing []allocator.ShardID) (all Gathered, ok bool) {
 	all.Missing = missing
 	for _, a := range g.responses {
@@ -107,14 +118,14 @@ func (g *bucketRead) extraSKUResult(i int, missing []allocator.ShardID) (all Gat
 	return all, true
 }
 
-// nodeBatch is the request to one node in one round.
+// nodeBatch lists the shards that one request to one node asks for.
 type nodeBatch struct {
 	id     NodeID
 	node   Node
 	shards []allocator.ShardID
 }
 
-// runRound asks once for all missing shards.
+// runRound sends one request for each missing shard that has a known leader, and waits for the responses.
 func (g *bucketRead) runRound(ctx context.Context) {
 	g.d.metrics.readRounds.Inc()
 	var wait sync.WaitGroup
@@ -124,9 +135,9 @@ func (g *bucketRead) runRound(ctx context.Context) {
 	wait.Wait()
 }
 
-// groupMissingByLeader groups the missing shards by their leaders' nodes.
+// groupMissingByLeader groups the missing shards by leader node, in batches of at most MaxBucketsPerRequest.
 func (g *bucketRead) groupMissingByLeader() []nodeBatch {
-	batchIndex := make(map[NodeID]int) // node → index of its question with room
+	batchIndex := make(map[NodeID]int) // index of each node's latest batch
 	var all []nodeBatch
 	for _, shard := range g.result().Missing {
 		id, node, ok := g.d.dir.Leader(shard)
@@ -145,7 +156,7 @@ func (g *bucketRead) groupMissingByLeader() []nodeBatch {
 	return all
 }
 
-// readFromNode sends a question and stores the answers.
+// readFromNode sends the request for one batch, and stores the responses.
 func (g *bucketRead) readFromNode(ctx context.Context, q nodeBatch) {
 	request := g.request
 	request.Shards = q.shards
@@ -171,22 +182,25 @@ func (g *bucketRead) readFromNode(ctx context.Context, q nodeBatch) {
 	}
 }
 
+// result assembles the responses received so far for the request's main SKU.
 func (g *bucketRead) result() (all Gathered) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	all.Cut, all.Waiting = make(allocator.Cut, 0, len(g.responses)), make([]int, 0, len(g.responses))
+	all.Cut = make(allocator.Cut, 0, len(g.responses))
+	all.Waiting = make([]int, 0, len(g.responses))
 	for i, a := range g.responses {
 		if a.Report == nil {
 			all.Missing = append(all.Missing, allocator.ShardID(i))
 			continue
 		}
-		all.Cut, all.Waiting = append(all.Cut, *a.Report), append(all.Waiting, a.Waiting)
+		all.Cut = append(all.Cut, *a.Report)
+		all.Waiting = append(all.Waiting, a.Waiting)
 	}
 	return all
 }
 
-// recordReadError records a failed read. If the caller's context has ended, that says
-// nothing about the node.
+// recordReadError updates the directory after a read returned an error. If ctx has ended, the error is not the
+// node's fault, so the node remains the presumed leader.
 func (d *Dispatcher) recordReadError(ctx context.Context, shard allocator.ShardID, from NodeID, reason Reason) {
 	if ctx.Err() != nil {
 		d.dir.Failed(shard, ReasonDeadline, time.Time{})
@@ -195,14 +209,15 @@ func (d *Dispatcher) recordReadError(ctx context.Context, shard allocator.ShardI
 	d.recordReadRejection(shard, from, reason, "")
 }
 
-// recordReadRejection tells the directory why a read failed.
+// recordReadRejection updates the directory after node from could not serve a read. The argument leader is the
+// node's hint, if any.
 func (d *Dispatcher) recordReadRejection(shard allocator.ShardID, from NodeID, reason Reason, leader NodeID) {
 	d.updateDirectory(shard, from, Response{Outcome: NotApplied, Reason: reason, Leader: leader})
 	d.dir.Failed(shard, reason, time.Time{})
 }
 
-// Reservation reads a reservation from its shard's leader, and retries until ctx
-// ends. The error is an *UnavailableError.
+// ReadReservation reads a reservation from its shard's leader, and reports whether it was found. It retries until
+// ctx ends. The error is an *UnavailableError.
 func (d *Dispatcher) Reservation(ctx context.Context, r ReservationRequest) (allocator.Reservation, bool, error) {
 	var a ReservationAnswer
 	err := d.readFromLeader(ctx, r.ID.Shard, func(n Node) (Reason, NodeID, error) {
@@ -213,9 +228,11 @@ func (d *Dispatcher) Reservation(ctx context.Context, r ReservationRequest) (all
 	return a.Reservation, a.Found && err == nil, err
 }
 
-// Bucket reads sku from one shard, and retries until ctx ends. A strong answer includes everything answered
-// before. The error is an *UnavailableError.
-func (d *Dispatcher) Bucket(ctx context.Context, shard allocator.ShardID, sku allocator.SKU, strong bool) (report allocator.BucketReport, err error) {
+// ReadBucket reads sku from one shard, and retries until ctx ends. If strong is true, the read is linearizable. The
+// error is an *UnavailableError.
+func (d *Dispatcher) Bucket(
+	ctx context.Context, shard allocator.ShardID, sku allocator.SKU, strong bool,
+) (report allocator.BucketReport, err error) {
 	err = d.readFromLeader(ctx, shard, func(n Node) (Reason, NodeID, error) {
 		responses, err := n.Buckets(ctx, BucketsRequest{SKU: sku, Shards: []allocator.ShardID{shard}, Strong: strong})
 		if err != nil {
@@ -233,8 +250,7 @@ func (d *Dispatcher) Bucket(ctx context.Context, shard allocator.ShardID, sku al
 	return report, err
 }
 
-// SKUs lists SKUs of one anchor shard, and retries until ctx ends. The error is
-// an *UnavailableError.
+// ListSKUs lists the SKUs of one anchor shard, and retries until ctx ends. The error is an *UnavailableError.
 func (d *Dispatcher) SKUs(ctx context.Context, r SKUsRequest) (SKUsAnswer, error) {
 	var a SKUsAnswer
 	err := d.readFromLeader(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
@@ -245,31 +261,38 @@ func (d *Dispatcher) SKUs(ctx context.Context, r SKUsRequest) (SKUsAnswer, error
 	return a, err
 }
 
-// Exist tells which SKUs of an anchor shard exist, and retries until ctx ends.
-// The error is an *UnavailableError.
+// SKUsExist reports for each SKU of the request whether it exists. It retries like LookupSKUs.
 func (d *Dispatcher) Exist(ctx context.Context, r ExistRequest) ([]bool, error) {
 	a, err := d.Ask(ctx, r)
 	return a.Exist, err
 }
 
-// Sales tells what a shard knows of the sales of SKUs, like Exist.
+// ReadShipmentStates returns the shipment state of each SKU on one shard. It retries like LookupSKUs.
 func (d *Dispatcher) Sales(ctx context.Context, shard allocator.ShardID, skus []allocator.SKU) ([]allocator.Sales, error) {
 	a, err := d.Ask(ctx, ExistRequest{Shard: shard, SKUs: skus, Sales: true})
 	return a.Sales, err
 }
 
-// Place tells where a reservation stands on the waiting list of a SKU, from 1 on; 0: nowhere. See Exist.
-func (d *Dispatcher) Place(ctx context.Context, anchor allocator.ShardID, sku allocator.SKU, id allocator.ReservationID) (int, error) {
+// WaitlistPosition returns the position of an entry on a SKU's waitlist, starting at 1. It returns 0 if the entry
+// is not on the list. It retries like LookupSKUs.
+func (d *Dispatcher) Place(
+	ctx context.Context, anchor allocator.ShardID, sku allocator.SKU, id allocator.ReservationID,
+) (int, error) {
 	a, err := d.Ask(ctx, ExistRequest{Shard: anchor, SKUs: []allocator.SKU{sku}, Waits: &id})
 	return a.Place, err
 }
 
-// Ask has the leader of a shard answer, after a barrier.
+// LookupSKUs sends r to the shard's leader, and retries until ctx ends. The read is linearizable. The error is an
+// *UnavailableError.
 func (d *Dispatcher) Ask(ctx context.Context, r ExistRequest) (a ExistAnswer, err error) {
 	err = d.readFromLeader(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
 		var err error
 		a, err = n.Exist(ctx, r)
-		if err == nil && a.Reason == ReasonNone && (len(a.Exist) != len(r.SKUs) || r.Sales && len(a.Sales) != len(r.SKUs) || len(a.OnHand) != len(r.Counts) || len(a.Bodies) != len(r.Keys)) {
+		complete := len(a.Exist) == len(r.SKUs) &&
+			(!r.Sales || len(a.Sales) == len(r.SKUs)) &&
+			len(a.OnHand) == len(r.Counts) &&
+			len(a.Bodies) == len(r.Keys)
+		if err == nil && a.Reason == ReasonNone && !complete {
 			err = fmt.Errorf("requested %d SKUs, received %d", len(r.SKUs), len(a.Exist))
 		}
 		return a.Reason, a.Leader, err
@@ -277,7 +300,7 @@ func (d *Dispatcher) Ask(ctx context.Context, r ExistRequest) (a ExistAnswer, er
 	return a, err
 }
 
-// Open lists open reservations of one shard, and retries until ctx ends. The error is an
+// SearchReservations lists the matching open reservations of one shard, and retries until ctx ends. The error is an
 // *UnavailableError.
 func (d *Dispatcher) Open(ctx context.Context, r OpenRequest) (a OpenAnswer, err error) {
 	err = d.readFromLeader(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
@@ -288,7 +311,8 @@ func (d *Dispatcher) Open(ctx context.Context, r OpenRequest) (a OpenAnswer, err
 	return a, err
 }
 
-// readFromLeader asks the leader of shard until it answers or ctx ends.
+// readFromLeader calls send with the shard's presumed leader, and retries with backoff until the read succeeds or
+// ctx ends. The function send returns the Reason and the leader hint from the node's response.
 func (d *Dispatcher) readFromLeader(ctx context.Context, shard allocator.ShardID, send func(Node) (Reason, NodeID, error)) error {
 	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
 		if d.readOnce(ctx, shard, send) {
@@ -301,7 +325,7 @@ func (d *Dispatcher) readFromLeader(ctx context.Context, shard allocator.ShardID
 	}
 }
 
-// readOnce asks the node that seems to lead shard, if there is one.
+// readOnce makes one attempt of readFromLeader, and reports whether it succeeded.
 func (d *Dispatcher) readOnce(ctx context.Context, shard allocator.ShardID, send func(Node) (Reason, NodeID, error)) bool {
 	d.metrics.readRounds.Inc()
 	id, node, ok := d.dir.Leader(shard)

@@ -10,14 +10,14 @@ import (
 	"stockade/shard/transport/peernet"
 )
 
-// Each proposal is a peernet request. Concurrent ones are sent with one write, together with Raft's
+// Each proposal is a peernet request. Concurrent proposals share one write to the connection, together with Raft's
 // messages.
 
-// remoteProposal is a proposal sent by a Client.
+// remoteProposal is a proposal that a Client sends to a node. It encodes the request and handles the response.
 type remoteProposal struct {
 	client *Client
 	p      *Proposal
-	sentAt time.Time // when it is sent
+	sentAt time.Time
 }
 
 // Propose implements Node.
@@ -27,7 +27,7 @@ func (c *Client) Propose(p *Proposal) {
 	switch {
 	case len(p.Command) > allocator.MaxCommandLen || p.Shard >= allocator.MaxShards:
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonInvalid, Shard: p.Shard})
-	case p.Deadline.Sub(a.sentAt) < time.Millisecond: // less than the format's resolution
+	case p.Deadline.Sub(a.sentAt) < time.Millisecond: // The wire format has a resolution of 1 ms.
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonDeadline, Shard: p.Shard})
 	case conn == nil:
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonUnreachable, Shard: p.Shard, Since: c.peer.Down()})
@@ -47,8 +47,12 @@ func (a *remoteProposal) AppendTo(b []byte) []byte { return a.toWireRequest().ap
 
 func (a *remoteProposal) toWireRequest() wireRequest {
 	item := wireRequest{
-		noPull: a.p.Final, redirected: a.p.Cleared, demands: a.p.Claims, command: a.p.Command, timeout: attemptDeadline(a.sentAt, a.p.Deadline).Sub(a.sentAt),
-		spanID: a.p.Span.ID(),
+		noPull:     a.p.Final,
+		redirected: a.p.Cleared,
+		demands:    a.p.Claims,
+		command:    a.p.Command,
+		timeout:    attemptDeadline(a.sentAt, a.p.Deadline).Sub(a.sentAt),
+		spanID:     a.p.Span.ID(),
 	}
 	if !a.p.WaitUntil.IsZero() {
 		item.wait = a.p.WaitUntil.Sub(a.sentAt)
@@ -56,7 +60,7 @@ func (a *remoteProposal) toWireRequest() wireRequest {
 	return item
 }
 
-// Answered implements peernet.Caller.
+// HandleResponse implements peernet.ResponseHandler.
 func (a *remoteProposal) Answered(body []byte, err error) {
 	a.client.inFlight.Add(-1)
 	now := time.Now()
@@ -76,21 +80,23 @@ func (a *remoteProposal) Answered(body []byte, err error) {
 	a.p.Done(r)
 }
 
-// Serve makes an endpoint serve proposals and level streams for a node. It must be called before
-// there are connections. traces gets the steps here of requests that are traced; it may be nil.
+// Serve makes an endpoint serve proposals and level streams for a node. It must be called before the endpoint has
+// connections. The spans of traced proposals go to traces, which may be nil.
 func Serve(e *peernet.Endpoint, node Node, traces *trace.Exporter) {
 	e.Handle(peernet.KindPropose, func(r peernet.Request) error { return handleProposal(node, traces, r) })
 	levels := &levelServer{endpoint: e, node: node, streams: make(map[*peernet.Conn][]*serverLevelStream)}
 	e.Handle(peernet.KindLevels, levels.serve)
 }
 
-// handleProposal passes a proposal to the node.
+// handleProposal decodes a proposal from another process and passes it to the node.
 func handleProposal(node Node, traces *trace.Exporter, r peernet.Request) error {
 	item, err := decodeRequest(r.Keep())
 	if err != nil {
 		return fmt.Errorf("%w: %w", peernet.ErrFrame, err)
 	}
-	shard, from, call, now := allocator.ShardID(r.Shard), r.From, r.Call, time.Now()
+	shard := allocator.ShardID(r.Shard)
+	from, call := r.From, r.Call
+	now := time.Now()
 	done := func(r Response) { from.Answer(call, toWireResponse(r, time.Now())) }
 	switch {
 	case shard >= allocator.MaxShards:
@@ -104,10 +110,17 @@ func handleProposal(node Node, traces *trace.Exporter, r peernet.Request) error 
 		return nil
 	}
 	p := &Proposal{
-		Shard: shard, Command: item.command, Deadline: now.Add(item.timeout), Final: item.noPull, Cleared: item.redirected, Claims: item.demands, Done: done,
+		Shard:    shard,
+		Command:  item.command,
+		Deadline: now.Add(item.timeout),
+		Final:    item.noPull,
+		Cleared:  item.redirected,
+		Claims:   item.demands,
+		Done:     done,
 	}
 	if item.wait > 0 {
-		p.WaitUntil, p.Unheard = now.Add(item.wait), from.Ended
+		p.WaitUntil = now.Add(item.wait)
+		p.Unheard = from.Ended
 	}
 	if item.spanID != nil {
 		p.Span = traces.Remote(item.spanID)

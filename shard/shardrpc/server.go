@@ -11,7 +11,8 @@ import (
 
 var errLimitExceeded = errors.New("the request exceeds a limit")
 
-// Register has a node answer the reads of other nodes and routers. See Serve for proposals.
+// RegisterHTTPHandlers adds the handlers through which node serves the reads of other nodes and routers. Serve does
+// the same for proposals and level streams.
 func Register(mux *http.ServeMux, node Node) {
 	handleValidated(mux, "/buckets", node.Buckets)
 	handleValidated(mux, "/skus", node.SKUs)
@@ -37,8 +38,10 @@ func Register(mux *http.ServeMux, node Node) {
 	})
 }
 
-// handleValidated serves requests that are within the limits.
-func handleValidated[Q interface{ valid() bool }, A any](mux *http.ServeMux, path string, handler func(context.Context, Q) (A, error)) {
+// handleValidated registers a handler for path that only receives requests within the protocol's limits.
+func handleValidated[Q interface{ valid() bool }, A any](
+	mux *http.ServeMux, path string, handler func(context.Context, Q) (A, error),
+) {
 	peerhttp.Handle(mux, path, func(ctx context.Context, q Q) (a A, err error) {
 		if !q.valid() {
 			return a, errLimitExceeded
@@ -47,14 +50,14 @@ func handleValidated[Q interface{ valid() bool }, A any](mux *http.ServeMux, pat
 	})
 }
 
-// statusRequest names the node and the cluster that the sender expects, so that an outdated address can't lead
-// it to another one. Either may be empty.
+// statusRequest names the node and the cluster that the sender expects, so that an outdated address cannot return
+// the status of a different node. Either field may be empty.
 type statusRequest struct {
 	Node    NodeID `json:"Node"`
 	Cluster string `json:"Cluster"`
 }
 
-// checkIdentity returns an error if this is not the node that was meant.
+// checkIdentity returns an error if self is not the status of the node and cluster that the sender expects.
 func (r statusRequest) checkIdentity(self Status) error {
 	if r.Node != "" && self.Node != "" && r.Node != self.Node {
 		return fmt.Errorf("this is node %q, not %q", self.Node, r.Node)
@@ -65,7 +68,8 @@ func (r statusRequest) checkIdentity(self Status) error {
 	return nil
 }
 
-// eventsChunk is a part of the answer to an EventsRequest. The last one has no entries.
+// eventsChunk is one part of the streamed response to an EventsRequest. The last chunk has the EventsResponse and
+// no entries.
 type eventsChunk struct {
 	Entries []byte `json:"Entries"`
 	EventsAnswer

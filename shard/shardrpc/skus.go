@@ -11,29 +11,30 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// SKUsRequest asks an anchor shard for its SKUs in order.
+// ListSKUsRequest asks an anchor shard for its SKUs in sorted order.
 type SKUsRequest struct {
 	Shard    allocator.ShardID `json:"Shard"`
 	Prefix   string            `json:"Prefix"`
 	After    allocator.SKU     `json:"After"` // exclusive
 	Limit    int               `json:"Limit"`
-	Composed bool              `json:"Composed"` // only those with components
+	Composed bool              `json:"Composed"` // OnlyBundles omits the SKUs that are not bundles.
 
-	// Nodes of earlier releases skip what follows.
+	// Nodes of earlier releases ignore the following fields.
 	Filter Filter `json:"Filter,omitzero"`
-	Count  bool   `json:"Count,omitzero"` // tell how many there are, instead of which
+	Count  bool   `json:"Count,omitzero"` // CountOnly returns the number of matching SKUs instead of their rows.
 }
 
 func (r SKUsRequest) valid() bool {
 	return r.Limit <= MaxSKUsPerRequest && !slices.Contains(r.Filter.Words, "")
 }
 
-// Brief reports whether no more SKUs are looked at than are answered with.
+// IsUnfiltered reports whether the request returns every SKU that it scans. The cost of such a request is bounded
+// by its limit.
 func (r SKUsRequest) Brief() bool {
 	return !r.Composed && !r.Count && r.Filter.Words == nil && r.Filter.With|r.Filter.Without == 0
 }
 
-// SKUsAnswer answers a SKUsRequest.
+// ListSKUsResponse is the response to a ListSKUsRequest.
 type SKUsAnswer struct {
 	SKUs   []allocator.SKUSummary `json:"SKUs"`
 	Count  int                    `json:"Count,omitzero"`
@@ -41,31 +42,34 @@ type SKUsAnswer struct {
 	Leader NodeID                 `json:"Leader"`
 }
 
-// Trait is something that a SKU has or has not; several are a set.
+// SKUFlag is a property by which SKUs can be filtered. Flags can be combined into a bit set.
 type Trait uint8
 
-// The traits.
+// These are the flags of a SKU. SKUFilter.Matches depends on their order.
 const (
 	Paused  Trait = 1 << iota
-	SoldOut       // nothing is for sale. Only all shards together know that
-	Opens         // its sale is still to begin
-	Ends          // its sale has an end
-	Limited       // for a buyer, or a reservation
+	SoldOut       // No units are available. Only all shards together can determine this.
+	Opens         // The sale starts in the future.
+	Ends          // The sale has an end time.
+	Limited       // The SKU has a limit per buyer or per reservation.
 )
 
-// Filter selects SKUs. The zero value takes all.
+// SKUFilter selects SKUs. The zero value matches all SKUs.
 type Filter struct {
-	Words   []string         `json:"Words"` // in lower case: each is a part of the SKU, or of the name of its product
+	// Words are lower-case search terms. Each must occur in the SKU or in its product name.
+	Words   []string         `json:"Words"`
 	With    Trait            `json:"With"`
 	Without Trait            `json:"Without"`
 	Now     allocator.Millis `json:"Now"`
 }
 
-// Takes reports whether a SKU is selected, but for SoldOut. name is only called if it matters.
+// Matches reports whether a SKU passes the filter. It ignores FlagSoldOut, which the caller must check. It calls
+// name only if it needs the product name.
 func (f *Filter) Takes(sku allocator.SKU, p *allocator.Policy, name func() string) bool {
 	var has Trait
-	for i, is := range [...]bool{p.Paused, false, p.SaleStarts > f.Now, p.SaleEnds != 0, p.MaxPerBuyer|p.MaxPerReservation != 0} {
-		if is {
+	flags := [...]bool{p.Paused, false, p.SaleStarts > f.Now, p.SaleEnds != 0, p.MaxPerBuyer|p.MaxPerReservation != 0}
+	for i, isSet := range flags {
+		if isSet {
 			has |= 1 << i
 		}
 	}
@@ -80,7 +84,8 @@ func (f *Filter) Takes(sku allocator.SKU, p *allocator.Policy, name func() strin
 	return true
 }
 
-// containsFold reports whether a text has a word of lower case in any case. Most texts are ASCII, and need no copy.
+// containsFold reports whether text contains word, ignoring case. The word must be in lower case and not empty.
+// ASCII text, the common case, is searched without an allocation.
 func containsFold(text, word string) bool {
 	for i := range len(text) {
 		if text[i] >= utf8.RuneSelf {
@@ -93,14 +98,20 @@ func containsFold(text, word string) bool {
 	return false
 }
 
-// Of answers from a state.
+// Evaluate computes the response to the request from a view of the ledger.
 func (r SKUsRequest) Of(view *ledger.View, names ledger.Names) (a SKUsAnswer) {
 	for s := range view.SKUs(names, r.Prefix, r.After) {
 		if len(a.SKUs) >= r.Limit && !r.Count {
 			break
 		}
 		name := func() string { return productName(s.Metadata(), s.Policy().Composed) }
-		if r.Composed && !s.Policy().Composed || r.Filter.With&SoldOut != 0 && s.Available() > 0 || !r.Filter.Takes(s.SKU(), s.Policy(), name) {
+		if r.Composed && !s.Policy().Composed {
+			continue
+		}
+		if r.Filter.With&SoldOut != 0 && s.Available() > 0 {
+			continue
+		}
+		if !r.Filter.Takes(s.SKU(), s.Policy(), name) {
 			continue
 		}
 		if r.Count {
@@ -114,7 +125,8 @@ func (r SKUsRequest) Of(view *ledger.View, names ledger.Names) (a SKUsAnswer) {
 	return a
 }
 
-// productName is api.NameIn for what an anchor keeps. A search reads a million of them, of which most have nothing but the name.
+// productName extracts the product name from the metadata that an anchor shard stores, like api.NameIn. A search
+// may scan a million SKUs, so there is a fast path for metadata that contains only the name.
 func productName(metadata []byte, isBundle bool) (name string) {
 	if rest, only := bytes.CutPrefix(metadata, []byte(`{"name":"`)); only && bytes.IndexAny(rest, `"\`) == len(rest)-2 {
 		return string(rest[:len(rest)-2])
@@ -126,6 +138,6 @@ func productName(metadata []byte, isBundle bool) (name string) {
 	if isBundle {
 		return productName(members["metadata"], false)
 	}
-	_ = json.Unmarshal(members["name"], &name) // it may be something else
+	_ = json.Unmarshal(members["name"], &name) // A name that is not a string counts as empty.
 	return name
 }

@@ -15,7 +15,7 @@ const stockReadRounds = 2
 
 // StockQuery describes a batched read of stock from all active shards.
 type StockQuery struct {
-	// SKUs lists the SKUs to read: at least one and at most MaxLook.
+	// SKUs lists the SKUs to read: at least one and at most MaxSKUsPerRead.
 	SKUs []allocator.SKU
 	// Strong makes the read linearizable, at the cost of one barrier in each shard.
 	Strong bool
@@ -29,7 +29,8 @@ type StockQuery struct {
 // node. It returns one result per SKU. The reports support the sums and checks of allocator.Cut, except Final and
 // Balance, which need policies and outboxes.
 //
-// Unlike Buckets, ReadStock does not wait for an election. It lists a shard without a reachable leader as missing.
+// Unlike ReadBuckets, ReadStock does not wait for an election. It lists a shard without a reachable leader as
+// missing.
 func (d *Dispatcher) ReadStock(ctx context.Context, query StockQuery) []Gathered {
 	g := &bucketRead{
 		d:         d,
@@ -104,8 +105,8 @@ func (a *BucketAnswer) stockReports(skus []allocator.SKU) ([]allocator.BucketRep
 	return reports, !decoder.failed && len(decoder.rest) == 0
 }
 
-// readSkippedSKUs completes the responses of a format 3 node, which ignores BucketsRequest.More, with one request
-// per SKU. A shard that does not report every SKU keeps an incomplete response and counts as missing.
+// readSkippedSKUs completes the responses of a format 3 node, which ignores BucketsRequest.ExtraSKUs, with one
+// request per SKU. A shard that does not report every SKU keeps an incomplete response and counts as missing.
 func readSkippedSKUs(ctx context.Context, node Node, request BucketsRequest, responses []BucketAnswer) {
 	skipped := func(a BucketAnswer) bool { return a.Report != nil && len(a.Packed) == 0 && len(a.Levels) == 0 }
 	if !slices.ContainsFunc(responses, skipped) {
@@ -134,7 +135,7 @@ func readSkippedSKUs(ctx context.Context, node Node, request BucketsRequest, res
 // noBucket replaces the number of flows in the packed encoding if the shard has no bucket of the SKU.
 const noBucket = -1
 
-// PackStock encodes BucketAnswer.Packed. All calls of level must read the same state of one shard.
+// PackStock encodes BucketResponse.Packed. All calls of level must read the same state of one shard.
 //
 // The encoding is a sequence of signed varints. It starts with the number of active shards and the number of applied
 // commands. Each SKU follows with its number of flows, five quantities, and four numbers per flow.

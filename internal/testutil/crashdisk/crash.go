@@ -11,44 +11,44 @@ import (
 	"strings"
 )
 
-// sectorSize is what a disk writes as a whole.
+// sectorSize is the number of bytes that a disk writes atomically.
 const sectorSize = 512
 
-// Leftover is what a power failure leaves of what was not synced.
+// CrashMode determines which unsynced changes survive a power failure.
 type Leftover int
 
-// What may be left.
+// These are the crash modes.
 const (
-	Nothing    Leftover = iota // only what was synced is there
-	Everything                 // all is there, as after a kill
-	Names                      // names and sizes, but no content: zeros
-	Empty                      // names, but the content and the size of the last sync
-	Some                       // sector by sector, name by name: by chance
+	Nothing    Leftover = iota // Only synced changes survive.
+	Everything                 // All changes survive, as when a process is killed.
+	Names                      // Names and file sizes survive, but appended data reads as zeros.
+	Empty                      // Names survive, but each file has its last synced size and content.
+	Some                       // A random subset of the sectors and name changes survives.
 	numCrashModes
 )
 
-// String names it.
+// String describes what survives in this mode.
 func (l Leftover) String() string {
 	return [...]string{"nothing", "everything", "names and sizes", "names", "some"}[l]
 }
 
-// Draw draws one of them.
+// RandomCrashMode returns a crash mode chosen with r.
 func Draw(r *rand.Rand) Leftover { return Leftover(r.IntN(int(numCrashModes))) }
 
-// Leave writes into a directory what a power failure leaves at this moment.
+// WriteCrashImage writes to dir the files that a power failure at the current step would leave in mode l.
 func (d *Disk) Leave(dir string, l Leftover, r *rand.Rand) error {
 	return d.root.writeCrashImage(dir, l, r)
 }
 
-// LeaveEach does so for several hosts, each of which has a directory below the recorded one. What is left is drawn
-// for each.
+// WriteCrashImagePerHost is like WriteCrashImage for a recording in which each top-level directory belongs to a
+// different host. It chooses a random crash mode for each host, and returns a description of its choices.
 func (d *Disk) LeaveEach(dir string, r *rand.Rand) (drawn string, err error) {
 	all := []string{}
 	hosts := d.root.survivingNames(Draw(r), r)
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
 		l := Draw(r)
 		if hosts[name].dir {
-			all = append(all, fmt.Sprintf("of %s %s", name, l))
+			all = append(all, fmt.Sprintf("%s keeps %s", name, l))
 		}
 		if err := hosts[name].writeCrashImage(filepath.Join(dir, name), l, r); err != nil {
 			return "", err
@@ -65,7 +65,7 @@ func (n *node) writeCrashImage(path string, l Leftover, r *rand.Rand) error {
 		return err
 	}
 	names := n.survivingNames(l, r)
-	for _, name := range slices.Sorted(maps.Keys(names)) { // in order, so that the draws are repeatable
+	for _, name := range slices.Sorted(maps.Keys(names)) { // sorted, so that the random choices are reproducible
 		if err := names[name].writeCrashImage(filepath.Join(path, name), l, r); err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func (n *node) writeCrashImage(path string, l Leftover, r *rand.Rand) error {
 	return nil
 }
 
-// survivingNames is what is left of a directory.
+// survivingNames returns the entries of a directory that survive a power failure in mode l.
 func (n *node) survivingNames(l Leftover, r *rand.Rand) map[string]*node {
 	switch l {
 	case Nothing:
@@ -82,16 +82,19 @@ func (n *node) survivingNames(l Leftover, r *rand.Rand) map[string]*node {
 	default:
 		return n.names
 	}
-	names, each := maps.Clone(n.durable), r.IntN(2) == 0
-	for i, until := 0, r.IntN(len(n.changes)+1); i < len(n.changes); i++ {
-		if each && r.IntN(2) == 0 || !each && i < until {
+	// Either each change survives independently, or a prefix of the changes survives.
+	names := maps.Clone(n.durable)
+	independent := r.IntN(2) == 0
+	prefixLen := r.IntN(len(n.changes) + 1)
+	for i := range n.changes {
+		if independent && r.IntN(2) == 0 || !independent && i < prefixLen {
 			n.changes[i].apply(names)
 		}
 	}
 	return names
 }
 
-// survivingContent is what is left of a file.
+// survivingContent returns the content of a file that survives a power failure in mode l.
 func (n *node) survivingContent(l Leftover, r *rand.Rand) []byte {
 	switch l {
 	case Nothing, Empty:

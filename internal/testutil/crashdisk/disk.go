@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Disk is the files of a recording at one moment.
+// Disk is the state of the recorded files after some number of steps of a Recording.
 type Disk struct {
 	recording *Recording
 	nextStep  int
@@ -22,24 +22,24 @@ type Disk struct {
 type node struct {
 	dir bool
 
-	// Of a file: its content as it is read, and as it was synced.
+	// For a file, content is what a read returns, and synced is the content as of the last fsync.
 	content, synced []byte
 
-	// Of a directory: its names as they are read, as they were synced, and what was
-	// changed since, in order.
+	// For a directory, names has the current entries, and durable has the entries as of the last fsync. The field
+	// changes lists the changes since that fsync, in order.
 	names, durable map[string]*node
 	changes        []dirChange
 
-	lastSyncID int // the youngest sync that has ended
+	lastSyncID int // ID of the latest fsync of this node that has completed
 }
 
-// dirChange is a change of a directory's names; a file that moves has two of them at once.
+// dirChange is one atomic change to a directory's entries. A rename both sets and unsets a name.
 type dirChange struct {
 	set, unset string
 	node       *node
 }
 
-// pendingSync is a sync that is under way: what it writes is what there was when it began.
+// pendingSync is an fsync in progress. It makes durable the state that the node had when the fsync started.
 type pendingSync struct {
 	node    *node
 	content []byte
@@ -49,18 +49,18 @@ type pendingSync struct {
 
 func newDir() *node { return &node{dir: true, names: map[string]*node{}, durable: map[string]*node{}} }
 
-// Disk is what there was before the first step: an empty directory.
+// NewDisk returns an empty disk, positioned before the first step of the recording.
 func (r *Recording) Disk() *Disk {
 	return &Disk{recording: r, root: newDir(), syncs: map[int]*pendingSync{}}
 }
 
-// DiskOn is a disk that has what is in a directory, all of it synced, before the first step.
+// NewDiskFrom is like NewDisk, but the disk starts with the content of dir, all of which is durable.
 func (r *Recording) DiskOn(dir string) (*Disk, error) {
 	d := r.Disk()
 	return d, d.root.load(dir)
 }
 
-// load takes a directory for what is on the disk.
+// load adds the content of dir to n, recursively, and marks all of it as durable.
 func (n *node) load(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -71,7 +71,8 @@ func (n *node) load(dir string) error {
 		if e.IsDir() {
 			child = newDir()
 			err = child.load(path)
-		} else if child.content, err = os.ReadFile(path); err == nil {
+		} else {
+			child.content, err = os.ReadFile(path)
 			child.synced = slices.Clone(child.content)
 		}
 		if err != nil {
@@ -82,15 +83,17 @@ func (n *node) load(dir string) error {
 	return nil
 }
 
-// Continue goes on with the recording of another process. That was started after the one before was killed,
-// perhaps in another directory, and found all files as they can be read at this moment.
+// ContinueWith switches to the recording of a process that was started after the previous one was killed. That
+// process may have used a different directory, and must have found the files as they are readable at the current
+// step.
 func (d *Disk) Continue(r *Recording) {
 	clear(d.syncs)
 	d.recording, d.nextStep = r, 0
 	d.root.resetSyncIDs()
 }
 
-// resetSyncIDs makes all syncs so far older than those of the next recording, whose numbers begin anew.
+// resetSyncIDs makes all completed fsyncs count as older than those of the next recording, whose IDs start at 1
+// again.
 func (n *node) resetSyncIDs() {
 	n.lastSyncID = 0
 	for _, child := range n.names {
@@ -98,7 +101,7 @@ func (n *node) resetSyncIDs() {
 	}
 }
 
-// Go repeats steps until that many have been made.
+// ReplayTo applies steps of the recording until the given number of steps has been applied.
 func (d *Disk) Go(to int) error {
 	for ; d.nextStep < to; d.nextStep++ {
 		s := d.recording.steps[d.nextStep]
@@ -109,7 +112,8 @@ func (d *Disk) Go(to int) error {
 	return nil
 }
 
-// Content is what can be read of a file below the recorded directory; nil: there is none.
+// Content returns the readable content of a file, given its path relative to the recorded directory. It returns nil
+// if the file does not exist.
 func (d *Disk) Content(name string) []byte {
 	n, err := d.find(filepath.Join(d.recording.root, name))
 	if err != nil {
@@ -131,13 +135,13 @@ func (d *Disk) find(path string) (*node, error) {
 	return n, nil
 }
 
-// parent finds the directory of a path.
+// parent returns the directory that contains path, and the last element of path.
 func (d *Disk) parent(path string) (dir *node, name string, err error) {
 	dir, err = d.find(filepath.Dir(path))
 	return dir, filepath.Base(path), err
 }
 
-// addChange changes a directory's names.
+// addChange applies c to the directory's current entries, and records it as not yet durable.
 func (n *node) addChange(c dirChange) {
 	n.changes = append(n.changes, c)
 	c.apply(n.names)
@@ -152,7 +156,7 @@ func (c dirChange) apply(names map[string]*node) {
 	}
 }
 
-// step is something that was done.
+// step is one recorded operation on the files.
 type step interface {
 	apply(d *Disk) error
 	fmt.Stringer
@@ -162,13 +166,13 @@ type (
 	create struct{ path string }
 	write  struct {
 		path   string
-		offset int64 // -1: the end
+		offset int64 // -1 appends to the file
 		b      []byte
 	}
 	resize struct {
 		path   string
 		size   int64
-		shrink bool // if it is longer
+		shrink bool // also truncate a longer file
 	}
 	rename    struct{ from, to string }
 	remove    struct{ path string }
@@ -270,7 +274,12 @@ func (s *resize) apply(d *Disk) error {
 func (s *beginSync) apply(d *Disk) error {
 	n, err := d.find(s.path)
 	if err == nil {
-		d.syncs[s.id] = &pendingSync{node: n, content: slices.Clone(n.content), names: maps.Clone(n.names), changes: len(n.changes)}
+		d.syncs[s.id] = &pendingSync{
+			node:    n,
+			content: slices.Clone(n.content),
+			names:   maps.Clone(n.names),
+			changes: len(n.changes),
+		}
 	}
 	return err
 }
@@ -279,7 +288,7 @@ func (s *endSync) apply(d *Disk) error {
 	w := d.syncs[s.id]
 	delete(d.syncs, s.id)
 	n := w.node
-	if s.id < n.lastSyncID { // a younger one was faster, and wrote more
+	if s.id < n.lastSyncID { // An fsync that started later has already completed, and covered more.
 		return nil
 	}
 	n.lastSyncID = s.id
@@ -289,7 +298,7 @@ func (s *endSync) apply(d *Disk) error {
 	}
 	n.durable = w.names
 	n.changes = slices.Clone(n.changes[w.changes:])
-	for no, other := range d.syncs { // these begin later in what is left
+	for no, other := range d.syncs { // Adjust the other pending fsyncs to the shortened list of changes.
 		if other.node == n && no != s.id {
 			other.changes = max(0, other.changes-w.changes)
 		}

@@ -1,13 +1,13 @@
-// Package crashdisk knows what a power failure leaves of the files of a process, at any
-// moment of its life. strace records the process's system calls. A Disk repeats them call by
-// call, and so knows what can be read at each moment and what was synced. Then it writes into another
-// directory what a power failure might leave. Nothing of the process is simulated.
+// Package crashdisk computes the files that a power failure could leave behind at any point in the life of a real
+// process. First, strace records the process's system calls. A Disk then replays them one by one, and tracks which
+// data is readable and which is durable. At any step, it can write a possible post-crash state to another
+// directory. No part of the process is simulated.
 //
-// It assumes no more than POSIX promises: a file's content is on the disk after a sync of
-// the file, its name after a sync of the directory. What was not synced is there or not,
-// sector by sector and name by name. It does not cover writes through mapped memory,
-// io_uring, and syncs that fail. The idea is that of ALICE (Pillai et al., All File
-// Systems Are Not Created Equal, OSDI 2014) and CrashMonkey (Mohan et al., OSDI 2018).
+// The model assumes only what POSIX guarantees. A file's content is durable after an fsync of the file, and its
+// name is durable after an fsync of the directory. Each unsynced sector and each unsynced name change may or may
+// not survive. The model does not cover writes through mapped memory, io_uring, or failed fsyncs. The approach is
+// that of ALICE (Pillai et al., All File Systems Are Not Created Equal, OSDI 2014) and CrashMonkey (Mohan et al.,
+// OSDI 2018).
 //
 // Only tests use it.
 package crashdisk
@@ -25,43 +25,44 @@ import (
 	"strings"
 )
 
-// tracedSyscalls are the system calls that change a file, or the place of its next write. Some of them this package
-// can't repeat: they are recorded so that Read refuses them.
+// tracedSyscalls lists the system calls that modify a file or its write offset. This package cannot replay all of
+// them. The unsupported ones are recorded so that Read can reject them.
 const tracedSyscalls = "openat,write,read,lseek,pwrite64,ftruncate,fallocate,renameat,renameat2,unlinkat,mkdirat,fsync,fdatasync," +
 	"open,creat,writev,pwritev,pwritev2,truncate,rename,unlink,mkdir,rmdir,link,linkat,symlink,symlinkat," +
 	"copy_file_range,sendfile,splice,sync,syncfs,sync_file_range"
 
-// maxRecordedBuffer is the longest buffer that is recorded as a whole.
+// maxRecordedBuffer is the size of the largest buffer that strace records without truncating it.
 const maxRecordedBuffer = 64 << 20
 
-// Command is the command line that records into a file what a command does.
+// Command returns the command line that runs command under strace and writes the recording to file.
 func Command(file string, command ...string) []string {
 	return append([]string{
 		"strace", "-f", "-y", "-xx", "-s", strconv.Itoa(maxRecordedBuffer), "--seccomp-bpf", "-e", "trace=" + tracedSyscalls, "-e", "signal=none", "-o", file,
 	}, command...)
 }
 
-// Recording is what processes did to the files below a directory, in the order of the
-// calls' ends.
+// Recording is the sequence of operations that processes performed on the files under a directory, in the order in
+// which the system calls completed.
 type Recording struct {
 	root        string
 	steps       []step
-	nameChanges []int // the steps that change names
+	nameChanges []int // indexes of the steps that change directory entries
 }
 
-// Len is the number of its steps.
+// Len returns the number of steps.
 func (r *Recording) Len() int { return len(r.steps) }
 
-// Step says what a step does.
+// DescribeStep returns a readable description of step i.
 func (r *Recording) Step(i int) string { return r.steps[i].String() }
 
-// Find reports whether a step says something that matches.
+// HasStep reports whether the description of any step matches pattern.
 func (r *Recording) Find(pattern *regexp.Regexp) bool {
 	return slices.ContainsFunc(r.steps, func(s step) bool { return pattern.MatchString(s.String()) })
 }
 
-// Moment draws when the power fails, as the number of steps before that. Every other moment follows a change of
-// names: such changes are few, and what is wrong with one can be seen until the next sync only.
+// RandomCrashPoint returns a random number of steps after which to simulate a power failure. About half of the
+// results directly follow a change of a directory entry. Such changes are rare, and a bug around one is visible
+// only until the next fsync.
 func (r *Recording) Moment(random *rand.Rand) int {
 	if len(r.nameChanges) == 0 || random.IntN(2) == 0 {
 		return random.IntN(len(r.steps) + 1)
@@ -69,8 +70,8 @@ func (r *Recording) Moment(random *rand.Rand) int {
 	return r.nameChanges[random.IntN(len(r.nameChanges))] + 1
 }
 
-// Read reads what strace wrote about the files below root. A call that changes one of them
-// and that is not known here is an error, as is one that the recording cut short.
+// Read parses the output of strace into a Recording of the files under root. It returns an error if an unsupported
+// system call touches those files, or if strace truncated a buffer.
 func Read(from io.Reader, root string) (*Recording, error) {
 	p := &parser{root: root, unfinishedCalls: map[string]string{}, syncs: map[string]int{}, files: map[string]*openFile{}}
 	lines := bufio.NewReaderSize(from, 1<<20)
@@ -88,18 +89,18 @@ func Read(from io.Reader, root string) (*Recording, error) {
 	}
 }
 
-// parser makes steps from lines.
+// parser converts lines of strace output into steps.
 type parser struct {
 	root            string
 	steps           []step
 	nameChanges     []int
-	unfinishedCalls map[string]string    // by thread: a call that is under way, as far as it was recorded
-	syncs           map[string]int       // by thread: the sync that is under way
-	syncCount       int                  // of syncs
+	unfinishedCalls map[string]string // by thread, the first part of a call that is in progress
+	syncs           map[string]int    // by thread, the ID of the fsync that is in progress
+	syncCount       int
 	files           map[string]*openFile // by descriptor
 }
 
-// openFile is an open file.
+// openFile is the state of an open file descriptor.
 type openFile struct {
 	offset int64
 	append bool
@@ -110,15 +111,16 @@ const (
 	resumed    = " resumed>"
 )
 
-// parseLine reads a line: a thread and a whole call, or the begin or the end of one.
+// parseLine parses one line, which has a thread ID followed by a complete call, the start of a call, or the end of
+// one.
 func (p *parser) parseLine(line string) error {
 	thread, text, ok := strings.Cut(line, " ")
 	text = strings.TrimLeft(text, " ")
 	switch {
 	case !ok || text == "":
-		return fmt.Errorf("no call: %.100q", line)
+		return fmt.Errorf("not a system call: %.100q", line)
 	case strings.HasPrefix(text, "---"), strings.HasPrefix(text, "+++"):
-		return nil // a signal; an exit
+		return nil // a signal or an exit
 	case strings.HasSuffix(text, unfinished):
 		begin := strings.TrimSuffix(text, unfinished)
 		p.unfinishedCalls[thread] = begin
@@ -127,7 +129,7 @@ func (p *parser) parseLine(line string) error {
 		_, rest, ok := strings.Cut(text, resumed)
 		begin, known := p.unfinishedCalls[thread]
 		if !ok || !known {
-			return fmt.Errorf("the end of a call without its begin: %.100q", line)
+			return fmt.Errorf("the end of a call whose start was not recorded: %.100q", line)
 		}
 		delete(p.unfinishedCalls, thread)
 		return p.parseCall(thread, begin+rest)
@@ -138,7 +140,7 @@ func (p *parser) parseLine(line string) error {
 	return p.parseCall(thread, text)
 }
 
-// beginSync notes that a sync begins: what is written from now on it need not write.
+// beginSync adds a step if text is the start of an fsync. That fsync is not required to cover later writes.
 func (p *parser) beginSync(thread, text string) error {
 	name, args, _ := strings.Cut(text, "(")
 	if name != "fsync" && name != "fdatasync" {
@@ -154,22 +156,22 @@ func (p *parser) beginSync(thread, text string) error {
 	return nil
 }
 
-// parseCall reads a call that has ended.
+// parseCall parses the text of a completed system call.
 func (p *parser) parseCall(thread, text string) error {
 	name, rest, ok := strings.Cut(text, "(")
 	at := strings.LastIndex(rest, ") ")
 	if !ok || at < 0 {
-		return fmt.Errorf("no call: %.100q", text)
+		return fmt.Errorf("not a system call: %.100q", text)
 	}
 	result := strings.TrimLeft(strings.TrimLeft(rest[at+1:], " "), "= ")
 	if strings.HasPrefix(result, "-1 ") || strings.HasPrefix(result, "?") {
 		delete(p.syncs, thread)
-		return nil // it failed, or has to be repeated
+		return nil // The call failed or will be restarted.
 	}
 	args := strings.Split(rest[:at], ", ")
 	for _, a := range args {
 		if strings.HasSuffix(a, `"...`) {
-			return fmt.Errorf("a buffer of %s was cut short", name)
+			return fmt.Errorf("a buffer of %s was truncated", name)
 		}
 	}
 	if err := p.dispatchCall(name, thread, args, result); err != nil {
@@ -178,6 +180,8 @@ func (p *parser) parseCall(thread, text string) error {
 	return nil
 }
 
+// dispatchCall adds the steps for a successful system call. It returns an error if the call is unsupported and
+// touches the recorded directory.
 func (p *parser) dispatchCall(name, thread string, args []string, result string) error {
 	switch name {
 	case "openat":
@@ -206,7 +210,7 @@ func (p *parser) dispatchCall(name, thread string, args []string, result string)
 		return nil
 	}
 	if strings.Contains(strings.Join(args, ","), hexEscape(p.root)) {
-		return errors.New("this call is not known")
+		return errors.New("unsupported system call")
 	}
 	return nil
 }
@@ -219,12 +223,13 @@ func (p *parser) add(s step) {
 	p.steps = append(p.steps, s)
 }
 
-// isUnderRoot reports whether a path is one of ours.
+// isUnderRoot reports whether path is the recorded directory or lies within it.
 func (p *parser) isUnderRoot(path string) bool {
 	return path == p.root || strings.HasPrefix(path, p.root+"/")
 }
 
-// descriptorPath gives the path of a descriptor; not ok: it is none of ours, or was removed.
+// descriptorPath returns the path that strace printed for a file descriptor. It returns false if the file is
+// outside the recorded directory or was deleted.
 func (p *parser) descriptorPath(arg string) (path string, ok bool, err error) {
 	_, rest, found := strings.Cut(arg, "<")
 	end := strings.LastIndex(rest, ">")
@@ -235,7 +240,8 @@ func (p *parser) descriptorPath(arg string) (path string, ok bool, err error) {
 	return path, p.isUnderRoot(path), err
 }
 
-// resolvePath gives the path of a directory's descriptor and a name.
+// resolvePath returns the absolute path for the directory descriptor and name arguments of a system call. It
+// returns false if the path is outside the recorded directory.
 func (p *parser) resolvePath(dir, name string) (path string, ok bool, err error) {
 	if path, err = unhex(strings.Trim(name, `"`)); err != nil {
 		return "", false, err
@@ -252,7 +258,7 @@ func (p *parser) resolvePath(dir, name string) (path string, ok bool, err error)
 	return path, p.isUnderRoot(path), nil
 }
 
-// addPathStep adds a step for a call on a name.
+// addPathStep adds the step that newStep creates for the path in args, if that path is in the recorded directory.
 func (p *parser) addPathStep(args []string, newStep func(path string) step) error {
 	path, ok, err := p.resolvePath(args[0], args[1])
 	if ok && err == nil {
@@ -278,8 +284,8 @@ func (p *parser) openat(args []string, result string) error {
 	return nil
 }
 
-// parseWrite is what a call has written to which of our files, which may be less than it was
-// given; not ok: to none.
+// parseWrite returns the file and the bytes that a call actually wrote, which may be fewer than it was given. It
+// returns false if the file is outside the recorded directory.
 func (p *parser) parseWrite(args []string, result string) (path string, b []byte, ok bool, err error) {
 	path, ok, err = p.descriptorPath(args[0])
 	if err != nil || !ok {
@@ -305,7 +311,7 @@ func (p *parser) write(args []string, result string) error {
 	f := p.files[fd]
 	switch {
 	case f == nil:
-		return errors.New("where this writes is not known")
+		return errors.New("write to a descriptor whose offset is unknown")
 	case f.append:
 		p.add(&write{path, -1, b})
 	default:
@@ -315,7 +321,7 @@ func (p *parser) write(args []string, result string) error {
 	return nil
 }
 
-// updateOffset follows where a file is written next.
+// updateOffset tracks a descriptor's file offset across a read or an lseek.
 func (p *parser) updateOffset(name string, args []string, result string) error {
 	fd, _, _ := strings.Cut(args[0], "<")
 	_, ok, err := p.descriptorPath(args[0])
@@ -355,7 +361,7 @@ func (p *parser) fallocate(args []string) error {
 	case args[1] == "FALLOC_FL_KEEP_SIZE":
 		return nil
 	}
-	return errors.New("this way to allocate is not known")
+	return errors.New("unsupported fallocate mode")
 }
 
 func (p *parser) resize(fd, size string, shrink bool) error {
@@ -373,28 +379,28 @@ func (p *parser) rename(args []string) error {
 	if err != nil {
 		return err
 	}
-	to, also, err := p.resolvePath(args[2], args[3])
+	to, toOK, err := p.resolvePath(args[2], args[3])
 	switch {
-	case err != nil || !ok && !also:
+	case err != nil || !ok && !toOK:
 		return err
 	case filepath.Dir(from) != filepath.Dir(to):
-		return errors.New("a move to another directory is not known")
+		return errors.New("unsupported rename into another directory")
 	}
 	p.add(&rename{from, to})
 	return nil
 }
 
-// unhex reads a text that is all escapes of two hexadecimal digits, which strace's -xx
-// makes of any.
+// unhex decodes a string that consists only of two-digit hexadecimal escapes, which is how strace -xx prints all
+// strings.
 func unhex(text string) (string, error) {
 	if len(text)%4 != 0 {
-		return "", fmt.Errorf("%.40q is no text of hexadecimal escapes", text)
+		return "", fmt.Errorf("%.40q is not a string of hexadecimal escapes", text)
 	}
 	b := make([]byte, len(text)/4)
 	for i := range b {
 		high, low := hexDigit(text[4*i+2]), hexDigit(text[4*i+3])
 		if text[4*i] != '\\' || text[4*i+1] != 'x' || high < 0 || low < 0 {
-			return "", fmt.Errorf("%.40q is no text of hexadecimal escapes", text)
+			return "", fmt.Errorf("%.40q is not a string of hexadecimal escapes", text)
 		}
 		b[i] = byte(high<<4 | low)
 	}
@@ -411,7 +417,7 @@ func hexDigit(c byte) int {
 	return -1
 }
 
-// hexEscape is a text as unhex reads it.
+// hexEscape encodes text as strace -xx does. It is the inverse of unhex.
 func hexEscape(text string) string {
 	var b strings.Builder
 	for i := range len(text) {

@@ -1,5 +1,5 @@
-// Package fuzzing measures the memory that decoders allocate, so that fuzz targets also
-// detect one that trusts a length without seeing as many bytes. Only tests use it.
+// Package fuzzing measures the memory that decoders allocate. Fuzz targets use it to detect a decoder that
+// allocates according to a length field before it has seen that many bytes. Only tests use it.
 package fuzzing
 
 import (
@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Allocated returns how many bytes f allocates on the heap, including those freed again and
-// those of other goroutines meanwhile.
+// Allocated returns the number of bytes that are allocated on the heap while f runs. This includes memory that is
+// freed again, and the allocations of other goroutines.
 func Allocated(f func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -17,12 +17,12 @@ func Allocated(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// InProportion calls f, which decodes input, and fails the test if it allocates more than
-// perByte for each byte of input plus always.
+// CheckAllocationBound calls f, which decodes input. It fails the test if f allocates more than baseBytes plus
+// perByte for each byte of input.
 func InProportion(t testing.TB, input []byte, perByte, baseBytes uint64, f func()) {
 	t.Helper()
 	size := uint64(len(input)) // f may change input
 	if allocated, limit := Allocated(f), size*perByte+baseBytes; allocated > limit {
-		t.Errorf("%d bytes were taken from the heap for %d bytes of input: at most %d are in proportion", allocated, size, limit)
+		t.Errorf("allocated %d bytes for %d bytes of input, want at most %d", allocated, size, limit)
 	}
 }

@@ -9,39 +9,41 @@ import (
 	"time"
 )
 
-// maxPacketsInFlight bounds the packets on one stream in one direction: more, and the sender
-// waits, as it does for a full window.
+// maxPacketsInFlight limits the packets in one direction of a connection. At the limit the sender blocks, as it
+// does when a TCP window is full.
 const maxPacketsInFlight = 4096
 
-// Wires make pipes on which what is sent takes a while. While one of the hosts is
-// paused nothing arrives and no pipe ends, as if its process had got SIGSTOP. While a
-// link is cut in one direction nothing arrives that way, as if its packets were lost and
-// sent again. All methods are safe for concurrent use; those of a nil *Wires make
-// plain pipes.
+// Links simulates the latency and the faults of the links between hosts.
+//
+// While a host is paused, its connections deliver nothing but stay open, as if its process had received SIGSTOP.
+// While a link is cut in one direction, nothing is delivered in that direction, as if the packets were being lost
+// and retransmitted.
+//
+// All methods are safe for concurrent use. A Network with nil Links uses plain pipes.
 type Wires struct {
 	delay func() time.Duration
 	mark  []byte
-	done  sync.WaitGroup // two per pipe
+	done  sync.WaitGroup // two goroutines per connection
 
 	mu    sync.Mutex
-	gates map[string]chan struct{} // by what is stopped; closed when it goes on
+	gates map[string]chan struct{} // one for each blocked host or link; closed to unblock it
 }
 
-// NewWires makes wires on which each packet takes what delay says; packets of one
-// stream stay in order. Streams whose first bytes are mark can be paused alone, see
-// PauseMarked; nil: none can.
+// NewLinks returns links that delay each packet by the duration that delay returns. The packets of one connection
+// stay in order. PauseMarked affects only the connections that have carried a packet starting with mark. If mark is
+// nil, no connection is marked.
 func NewWires(delay func() time.Duration, mark []byte) *Wires {
 	return &Wires{delay: delay, mark: mark, gates: make(map[string]chan struct{})}
 }
 
-// Pause stops what a host sends and gets, or lets it go on.
+// Pause stops or resumes all traffic to and from a host.
 func (w *Wires) Pause(host string, stop bool) { w.setBlocked("host "+host, stop) }
 
-// PauseMarked does so with a host's marked streams alone.
+// PauseMarked is like Pause, but affects only the host's marked connections.
 func (w *Wires) PauseMarked(host string, stop bool) { w.setBlocked("marked "+host, stop) }
 
-// Cut stops what a host sends to another one, or lets it through again; the other
-// direction works. What was sent meanwhile arrives then, if the stream is still open.
+// Cut stops or resumes the traffic from one host to another, without affecting the opposite direction. Data that
+// was sent during the cut is delivered afterwards, if the connection is still open.
 func (w *Wires) Cut(from, to string, stop bool) { w.setBlocked(linkKey(from, to), stop) }
 
 func linkKey(from, to string) string { return "link " + from + " > " + to }
@@ -58,7 +60,7 @@ func (w *Wires) setBlocked(key string, stop bool) {
 	}
 }
 
-// Resume lets everything go on.
+// Resume ends all pauses and cuts.
 func (w *Wires) Resume() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -68,10 +70,11 @@ func (w *Wires) Resume() {
 	clear(w.gates)
 }
 
-// Wait waits until all pipes are closed.
+// Wait blocks until all connections are closed.
 func (w *Wires) Wait() { w.done.Wait() }
 
-// gate is closed when what is stopped goes on; nil: it is not stopped.
+// gate returns a channel that is closed when the host or link with the given key is unblocked. It returns nil if
+// the host or link is not blocked.
 func (w *Wires) gate(key string) <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -81,7 +84,7 @@ func (w *Wires) gate(key string) <-chan struct{} {
 	return nil
 }
 
-// waitConnectable waits until two hosts hear each other, which a new stream needs.
+// waitConnectable blocks until the link between two hosts is open in both directions, as a new connection requires.
 func (w *Wires) waitConnectable(ctx context.Context, from, to string) error {
 	if w == nil {
 		return nil
@@ -98,7 +101,7 @@ func (w *Wires) waitConnectable(ctx context.Context, from, to string) error {
 	return nil
 }
 
-// pipe connects two hosts.
+// pipe returns the two ends of a new connection between two hosts.
 func (w *Wires) pipe(from, to string) (near, far net.Conn) {
 	if w == nil {
 		return net.Pipe()
@@ -111,20 +114,20 @@ func (w *Wires) pipe(from, to string) (near, far net.Conn) {
 	return near, far
 }
 
-// stream is one pipe, in both directions.
+// stream is the state that both directions of a connection share.
 type stream struct {
 	links  *Wires
 	hosts  []string
 	marked atomic.Bool
 }
 
-// packet is what was sent at once.
+// packet is the data of one write, with the time at which to deliver it.
 type packet struct {
 	data []byte
 	due  time.Time
 }
 
-// forward moves what comes in at one end to the other until either is closed.
+// forward delivers the packets from in to out, each after its delay, until either is closed.
 func (s *stream) forward(in, out net.Conn, direction string) {
 	packets := make(chan packet, maxPacketsInFlight)
 	go s.read(in, packets)
@@ -139,7 +142,7 @@ func (s *stream) forward(in, out net.Conn, direction string) {
 		}
 	}
 	_, _ = in.Close(), out.Close()
-	for range packets { // the reader may wait for room
+	for range packets { // Drain the channel, because the reader may be blocked on it.
 	}
 }
 
@@ -158,7 +161,7 @@ func (s *stream) read(in net.Conn, packets chan<- packet) {
 	}
 }
 
-// waitUnblocked waits until neither host is paused and the direction is not cut.
+// waitUnblocked blocks while either host is paused or the given direction is cut.
 func (s *stream) waitUnblocked(direction string) {
 	if gate := s.links.gate(direction); gate != nil {
 		<-gate

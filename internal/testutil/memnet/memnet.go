@@ -1,9 +1,9 @@
-// Package memnet is a network in memory, for tests of nodes in virtual time
-// (testing/synctest). Its streams are pipes: nothing waits for a socket, so a test
-// sleeps only when everybody waits for time to pass.
+// Package memnet is an in-memory network for tests that run nodes in virtual time (testing/synctest). Its
+// connections are pipes. No goroutine ever blocks on a socket, so virtual time can advance whenever all goroutines
+// are blocked.
 //
-// Hosts are names, and so are addresses. A test cuts hosts off, stops them, lets
-// packets take their time, and cuts links in one direction only.
+// A host's name is also its address. A test can isolate or pause hosts, delay packets, and cut a link in one
+// direction.
 package memnet
 
 import (
@@ -14,34 +14,39 @@ import (
 	"sync"
 )
 
-// Network is a network. All methods are safe for concurrent use.
+// Network is a simulated network. All methods are safe for concurrent use.
 type Network struct {
-	links *Wires // nil: what is sent arrives at once
+	links *Wires // nil if data is delivered without delay
 
 	mu            sync.Mutex
 	listeners     map[string]*listener
 	conns         map[*conn]bool
-	isolated      map[string]bool // hosts that reach nobody and are reached by nobody
-	dropThreshold map[string]int  // by host: writes of so many bytes to it vanish; 0: none do
+	isolated      map[string]bool // hosts that can neither dial nor be dialed
+	dropThreshold map[string]int  // by destination host; see DropLargeWrites
 }
 
-// New makes a network on which what is sent arrives at once.
+// New returns a network that delivers data without delay.
 func New() *Network { return NewOver(nil) }
 
-// NewOver makes a network over wires.
+// NewWithLinks returns a network whose connections run over the given links.
 func NewOver(w *Wires) *Network {
 	return &Network{
-		links: w, listeners: map[string]*listener{}, conns: map[*conn]bool{}, isolated: map[string]bool{}, dropThreshold: map[string]int{},
+		links:         w,
+		listeners:     map[string]*listener{},
+		conns:         map[*conn]bool{},
+		isolated:      map[string]bool{},
+		dropThreshold: map[string]int{},
 	}
 }
 
-// Wires are what the network runs over; nil: what is sent arrives at once.
+// Links returns the network's links, or nil if the network delivers data without delay.
 func (n *Network) Wires() *Wires { return n.links }
 
-// Host is the network as one host sees it.
+// Host returns the named host's view of the network.
 func (n *Network) Host(name string) *Host { return &Host{n, name} }
 
-// Isolate cuts a host off, or connects it again. Open streams break.
+// Isolate disconnects a host from the network and closes its connections. With isolate set to false, it reconnects
+// the host.
 func (n *Network) Isolate(host string, isolate bool) {
 	n.mu.Lock()
 	n.isolated[host] = isolate
@@ -57,22 +62,22 @@ func (n *Network) Isolate(host string, isolate bool) {
 	}
 }
 
-// Isolated reports whether a host is cut off.
+// Isolated reports whether a host is isolated.
 func (n *Network) Isolated(host string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.isolated[host]
 }
 
-// Swallow has the network lose what is written to a host in pieces of at least
-// limit bytes, with all that follows on the same stream; 0: nothing any more.
+// DropLargeWrites makes the network silently drop any write of at least limit bytes to host, and all later writes
+// on the same connection. A limit of 0 stops this for the connections that are not yet affected.
 func (n *Network) Swallow(host string, limit int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.dropThreshold[host] = limit
 }
 
-// Break closes all streams between two hosts, as a middlebox that restarts does.
+// BreakConnections closes all connections between two hosts, as a restarting middlebox would.
 func (n *Network) Break(a, b string) {
 	n.mu.Lock()
 	var broken []*conn
@@ -87,13 +92,13 @@ func (n *Network) Break(a, b string) {
 	}
 }
 
-// Host is one host's view of a network: what a node needs of one.
+// Host is one host's view of a network. It implements peerport.Network.
 type Host struct {
 	net  *Network
 	name string
 }
 
-// Listen opens an address, which is usually the host's own name.
+// Listen listens on an address, which is usually the host's own name.
 func (h *Host) Listen(addr string) (net.Listener, error) {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
@@ -105,8 +110,8 @@ func (h *Host) Listen(addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// Dial connects to an address, whoever is there. Between hosts of which one does not hear the other
-// it takes until ctx ends, or until they do.
+// Dial connects to an address, without verifying which node listens there. If the link between the hosts is cut in
+// either direction, Dial blocks until the link is restored or ctx ends.
 func (h *Host) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	if err := h.net.links.waitConnectable(ctx, h.name, addr); err != nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
@@ -167,13 +172,13 @@ func (l *listener) Close() error {
 
 func (l *listener) Addr() net.Addr { return l.addr }
 
-// conn is one end of a stream.
+// conn is one end of a connection.
 type conn struct {
 	net.Conn
 	net      *Network
-	from, to string // who dialled whom
-	peer     string // who reads what is written here
-	dropping bool   // nothing gets through any more; net.mu
+	from, to string // the dialing host and the dialed host
+	peer     string // the host at the other end
+	dropping bool   // All writes are dropped. Guarded by net.mu.
 }
 
 // RemoteAddr implements net.Conn.

@@ -1,13 +1,12 @@
-// Package simtime runs tests in bubbles of testing/synctest, where time is virtual, also
-// under the race detector. Only tests use it.
+// Package simtime runs tests in the virtual time of a testing/synctest bubble, and makes that work under the race
+// detector. Only tests use it.
 //
-// The runtime of Go 1.26 gives all timers of a bubble one race context, and uses it on
-// whichever processor finds that a timer's channel is due (unlockAndRun in
-// runtime/time.go, called by maybeRunChan without the lock of the bubble's timers). Two
-// processors at once end the process with a SIGSEGV within the race detector: some
-// hundred bubbles with three Raft nodes are enough. So under the race detector there is
-// one processor while a bubble runs. What races is found by the order of events, not by
-// their coincidence, and is found all the same.
+// The Go 1.26 runtime gives all timers of a bubble one race context. It uses that context on whichever P finds that
+// a timer's channel is due (unlockAndRun in runtime/time.go, which maybeRunChan calls without the lock of the
+// bubble's timers). If two Ps do so at once, the race detector crashes with SIGSEGV. A few hundred bubbles with
+// three Raft nodes are enough to trigger this. Under the race detector, this package therefore sets GOMAXPROCS to 1
+// while a bubble runs. Races are still detected, because the detector relies on happens-before order and not on
+// simultaneous execution.
 package simtime
 
 import (
@@ -18,7 +17,7 @@ import (
 	"time"
 )
 
-// Test is synctest.Test.
+// Test runs f in a bubble like synctest.Test, with GOMAXPROCS set to 1 under the race detector.
 func Test(t *testing.T, f func(*testing.T)) {
 	t.Helper()
 	if raceDetector {
@@ -28,7 +27,7 @@ func Test(t *testing.T, f func(*testing.T)) {
 	synctest.Test(t, f)
 }
 
-// Clock is the clocks of a machine in a bubble: a raftfsm.Clock of virtual time.
+// Clock implements raftfsm.Clock with the virtual time of a bubble.
 type Clock struct{}
 
 // Monotonic implements raftfsm.Clock.
@@ -37,14 +36,13 @@ func (Clock) Monotonic() time.Duration { return time.Since(bubbleStart) }
 // Wall implements raftfsm.Clock.
 func (Clock) Wall() time.Time { return time.Now() }
 
-// bubbleStart is when time begins in every bubble.
+// bubbleStart is the virtual time at which every bubble starts.
 var bubbleStart = time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
 
-// procs are those of this process.
+// procs limits GOMAXPROCS for all bubbles of this process.
 var procs procsLimiter
 
-// procsLimiter keeps a process to one processor while anybody needs that. It is safe for
-// concurrent use.
+// procsLimiter keeps GOMAXPROCS at 1 while at least one caller has acquired it. It is safe for concurrent use.
 type procsLimiter struct {
 	mu         sync.Mutex
 	users      int
@@ -54,7 +52,8 @@ type procsLimiter struct {
 func (l *procsLimiter) acquire() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.users++; l.users == 1 {
+	l.users++
+	if l.users == 1 {
 		l.savedProcs = runtime.GOMAXPROCS(1)
 	}
 }
@@ -62,7 +61,8 @@ func (l *procsLimiter) acquire() {
 func (l *procsLimiter) release() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.users--; l.users == 0 {
+	l.users--
+	if l.users == 0 {
 		runtime.GOMAXPROCS(l.savedProcs)
 	}
 }

@@ -1,12 +1,10 @@
-// Package simdisk is a disk for tests that forgets what was not synced when its
-// power fails, makes syncs take virtual time, and fails, stalls and fills up when a
-// test wants it to.
+// Package simdisk simulates a disk for tests. The disk loses unsynced data in a power failure, and its fsyncs take
+// virtual time. A test can also make it fail, stall or fill up.
 //
-// It lies under the segments of the journal, which is where a node keeps what it
-// acknowledged. Files are real ones below a directory, so that whatever else reads
-// them sees what a process would see: the page cache. What the disk itself has is
-// known by what was written since the last sync: for each such sector the disk
-// remembers what was there before.
+// The disk holds the segments of the write-ahead log, where a node stores everything that it acknowledges. The
+// files are real, and play the role of the page cache, so other readers see what a process would see. For each
+// sector that was written since the last fsync, the simulation remembers the previous content, which is what the
+// disk itself holds.
 package simdisk
 
 import (
@@ -26,47 +24,47 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// sectorSize is what a disk writes as a whole.
+// sectorSize is the number of bytes that a disk writes atomically.
 const sectorSize = 512
 
-// Errors of a disk, as a kernel would say them.
+// These errors wrap the error numbers that a kernel would return.
 var (
-	// ErrIO is what a failing disk, or one without power, answers.
+	// ErrIO is returned by a disk that is failing or has no power.
 	ErrIO = fmt.Errorf("the simulated disk: %w", syscall.EIO)
-	// ErrFull is what a full disk answers.
+	// ErrFull is returned by a disk that is full.
 	ErrFull = fmt.Errorf("the simulated disk: %w", syscall.ENOSPC)
 )
 
-// Disk is one disk. It implements wal.Files; its methods are safe for concurrent
-// use.
+// Disk is a simulated disk, and implements wal.Files. Its methods are safe for concurrent use.
 type Disk struct {
 	real     wal.Files
 	syncTime func() time.Duration
 
-	mu         sync.Mutex // guards what follows, and is held while a file is changed
+	mu         sync.Mutex // guards the following fields, and is held while a file is modified
 	rand       *rand.Rand
-	unsynced   map[string]*unsyncedFile // by path: what is not on the disk yet
+	unsynced   map[string]*unsyncedFile // by path
 	poweredOff bool
-	failSyncs  bool // syncs
+	failSyncs  bool
 	full       bool
-	stalled    chan struct{} // closed when syncs go on; nil: they do
+	stalled    chan struct{} // closed when the stall ends; nil if fsyncs are not stalled
 }
 
 var _ wal.Files = (*Disk)(nil)
 
-// unsyncedFile is what of a file is not on the disk.
+// unsyncedFile holds the sectors of a file that have not reached the disk, by offset.
 type unsyncedFile struct {
 	sectors map[int64]*unsyncedSector
 }
 
-// unsyncedSector is a sector whose content on the disk is not the file's.
+// unsyncedSector is a sector whose content on the disk differs from its content in the file.
 type unsyncedSector struct {
 	onDisk []byte
-	dirty  bool // the next sync writes it; not so after a sync failed, as with a kernel
+	// dirty is true if the next fsync will write the sector. A failed fsync clears it, as a real kernel does.
+	dirty bool
 }
 
-// New makes a disk whose syncs take what syncTime says, in the time of the test.
-// seed decides what a failing power leaves.
+// New returns a disk on which each fsync takes the duration that syncTime returns. The seed determines which writes
+// survive a power failure.
 func New(seed uint64, syncTime func() time.Duration) *Disk {
 	return &Disk{
 		real: wal.OS{}, syncTime: syncTime,
@@ -74,22 +72,22 @@ func New(seed uint64, syncTime func() time.Duration) *Disk {
 	}
 }
 
-// Fail makes syncs fail, or work again. As with a kernel, what a failed sync should
-// have written is never written by a later one, though it can be read.
+// FailSyncs makes fsyncs fail, or succeed again. As with a real kernel, no later fsync writes the data of a failed
+// fsync, although that data can still be read.
 func (d *Disk) Fail(fail bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.failSyncs = fail
 }
 
-// Fill makes writes fail for want of room, or work again.
+// SetFull makes writes fail for lack of space, or succeed again.
 func (d *Disk) Fill(full bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.full = full
 }
 
-// Stall makes syncs take until it is lifted.
+// StallSyncs makes fsyncs block until it is called with false.
 func (d *Disk) Stall(stall bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -102,8 +100,7 @@ func (d *Disk) Stall(stall bool) {
 	}
 }
 
-// PowerOff makes everything fail from now on. Whoever waits for a sync gets an
-// error.
+// PowerOff makes all later operations fail. Any fsync in progress fails too.
 func (d *Disk) PowerOff() {
 	d.Stall(false)
 	d.mu.Lock()
@@ -111,26 +108,26 @@ func (d *Disk) PowerOff() {
 	d.poweredOff = true
 }
 
-// Leftover is how a power failure treats what was not synced.
+// CrashMode determines which unsynced writes survive a power failure.
 type Leftover int
 
-// What may be left of writes that were not synced.
+// These are the crash modes.
 const (
-	Nothing    Leftover = iota // all of them are lost
-	Everything                 // all of them made it
-	Sectors                    // some sectors did, in any order: torn writes
+	Nothing    Leftover = iota // All unsynced writes are lost.
+	Everything                 // All unsynced writes survive.
+	Sectors                    // Random sectors survive, which results in torn writes.
 	numCrashModes
 )
 
-// Draw draws one of them.
+// RandomCrashMode returns a crash mode chosen with the disk's random source.
 func (d *Disk) Draw() Leftover {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return Leftover(d.rand.IntN(int(numCrashModes)))
 }
 
-// Lose makes to, a copy of the disk's directory from, look as after a power failure, and
-// returns how many sectors were not synced. The disk must be off.
+// ApplyPowerFailure reverts unsynced writes in the directory to, which must be a copy of the disk's directory from.
+// It returns the number of unsynced sectors. The disk must be powered off.
 func (d *Disk) Lose(from, to string, mode Leftover) (lost int, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -150,11 +147,12 @@ func (d *Disk) Lose(from, to string, mode Leftover) (lost int, err error) {
 	return lost, nil
 }
 
-// revertUnsynced puts back into one file what the disk has of it, but for newer sectors that reached the disk.
+// revertUnsynced restores the on-disk content of a file's unsynced sectors, except those that survive according to
+// mode.
 func (d *Disk) revertUnsynced(path string, p *unsyncedFile, mode Leftover) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil // somebody removed it, not by way of the disk
+		return nil // The file was removed directly, and not through the Disk.
 	}
 	if err != nil {
 		return err
@@ -169,9 +167,9 @@ func (d *Disk) revertUnsynced(path string, p *unsyncedFile, mode Leftover) error
 	return errors.Join(err, f.Close())
 }
 
-// Killed is the disk after its process was killed, for to, a copy of its directory from. Everything that
-// was written can be read, and what was not synced is still not on the disk. The disk
-// must be off; it is of no use any more.
+// AfterKill returns a new Disk that represents this one after its process was killed. The new Disk uses the
+// directory to, which must be a copy of the directory from. All written data is readable, but unsynced data is
+// still not durable. The receiver must be powered off, and cannot be used afterwards.
 func (d *Disk) Killed(from, to string) (*Disk, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -217,7 +215,7 @@ func (d *Disk) Create(path string, size int64) error {
 	return d.real.Create(path, size)
 }
 
-// Remove implements wal.Files: it is durable at once.
+// Remove implements wal.Files. The removal is durable immediately.
 func (d *Disk) Remove(path string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -240,15 +238,14 @@ func (d *Disk) Open(path string) (wal.File, error) {
 	return &file{File: f, disk: d, path: path}, nil
 }
 
-// file is an open file.
+// file is an open file on a simulated disk.
 type file struct {
 	wal.File
 	disk *Disk
 	path string
 }
 
-// WriteAt implements io.WriterAt. On a full disk as much is written as fits the
-// sector at hand.
+// WriteAt implements io.WriterAt. On a full disk, it writes only up to the end of the first sector.
 func (f *file) WriteAt(b []byte, at int64) (int, error) {
 	d := f.disk
 	d.mu.Lock()
@@ -270,7 +267,7 @@ func (f *file) WriteAt(b []byte, at int64) (int, error) {
 	return n, err
 }
 
-// markDirty remembers what the disk has of the sectors that are about to be written.
+// markDirty saves the on-disk content of the sectors that are about to be written, and marks them as dirty.
 func (f *file) markDirty(at int64, length int) error {
 	p := f.disk.unsynced[f.path]
 	if p == nil {
@@ -293,7 +290,7 @@ func (f *file) markDirty(at int64, length int) error {
 	return nil
 }
 
-// readSector reads a sector; behind the end of the file there are zeros.
+// readSector reads the sector at the given offset. Bytes past the end of the file are zero.
 func (f *file) readSector(at int64) ([]byte, error) {
 	content := make([]byte, sectorSize)
 	if _, err := f.ReadAt(content, at); err != nil && !errors.Is(err, io.EOF) {
@@ -302,8 +299,7 @@ func (f *file) readSector(at int64) ([]byte, error) {
 	return content, nil
 }
 
-// Sync implements wal.File: when it returns nil, what was written before
-// it was called is on the disk.
+// Sync implements wal.File. If it returns nil, everything that was written before the call is on the disk.
 func (f *file) Sync() error {
 	d := f.disk
 	d.mu.Lock()
@@ -335,7 +331,8 @@ func (f *file) Sync() error {
 	return f.markSynced(p, written)
 }
 
-// dirtySectors is what a sync that begins now writes.
+// dirtySectors returns the current content of the dirty sectors by offset, which is what an fsync that starts now
+// writes.
 func (f *file) dirtySectors() (map[int64][]byte, error) {
 	p := f.disk.unsynced[f.path]
 	if p == nil {
@@ -355,8 +352,8 @@ func (f *file) dirtySectors() (map[int64][]byte, error) {
 	return written, nil
 }
 
-// markSynced notes what has been written. A sector that was changed meanwhile is still
-// to be written.
+// markSynced records that an fsync has written the given sectors. A sector that was modified during the fsync stays
+// dirty.
 func (f *file) markSynced(p *unsyncedFile, written map[int64][]byte) error {
 	for at, content := range written {
 		now, err := f.readSector(at)

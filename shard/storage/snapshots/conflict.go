@@ -10,25 +10,24 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// A follower may have entries that were never committed, of a leader that lost its term. Where
-// the next leader's log reaches back to the point at which the two differ, Raft cuts them. Where
-// the leader sends a snapshot instead, Raft keeps them (hashicorp/raft issue 697): it then
-// refuses every entry after the snapshot, because its own entry before that is of another term,
-// and is sent the snapshot again, without end. It can't be helped while it runs, since it has
-// the end of its log in memory.
+// A follower may have uncommitted entries from a deposed leader. If the next leader's log reaches back to the point
+// where the two logs differ, Raft truncates these entries. If the leader sends a snapshot instead, Raft keeps them
+// (hashicorp/raft issue 697). The follower then rejects every entry after the snapshot, because its own preceding
+// entry has a different term, and the leader resends the snapshot forever. This cannot be repaired while Raft is
+// running, because Raft caches the end of its log in memory.
 //
-// So the node stops as soon as such a snapshot is on disk, and at the next start the log is
-// emptied before Raft sees it. The sign is an entry of another term at the snapshot's last
-// index. That a follower needs many snapshots is no sign: it may be slow or often cut off, and would
-// need another one after each restart.
+// The node therefore stops as soon as such a snapshot is on disk, and the next start empties the log before Raft
+// sees it. The conflict is detected by an entry with a different term at the snapshot's last index. The number of
+// snapshots that a follower needs is not a usable signal. A slow or often disconnected follower also needs many,
+// and would need another one after each restart.
 
-// exitOnLogConflict ends the node, and the calling goroutine, if the log has another entry at the
-// end of a new snapshot. The goroutine is Raft's main loop, which must not cut the log before the
-// next start has seen it.
+// exitOnLogConflict stops the node and ends the calling goroutine if the log's entry at the last index of a new
+// snapshot has a different term. That goroutine is Raft's main loop, which must not truncate the log before the
+// next start has seen the conflict.
 func (s *Store) exitOnLogConflict(last Last) {
 	var l raft.Log
 	if err := s.cfg.Log.GetLog(last.Index, &l); err != nil || l.Term == last.Term {
-		return // an error: the log has no entry there
+		return // An error means that the log has no entry at that index.
 	}
 	s.cfg.Fatal(fmt.Errorf("the log in %s contains uncommitted entries that conflict with the leader's snapshot (entry "+
 		"%d has term %d, but the snapshot has term %d): the node is exiting; restart it to discard these entries",
@@ -36,8 +35,8 @@ func (s *Store) exitOnLogConflict(last Last) {
 	runtime.Goexit()
 }
 
-// reconcileLogWithSnapshot drops entries that conflict with the newest snapshot or can't be continued, and refuses
-// a log that begins too late.
+// reconcileLogWithSnapshot empties the log if it conflicts with the newest snapshot or ends before it. It returns
+// an error if there is a gap between the snapshot and the start of the log.
 func (s *Store) reconcileLogWithSnapshot(last Last) error {
 	first, err := s.cfg.Log.FirstIndex()
 	if err != nil {
@@ -55,21 +54,22 @@ func (s *Store) reconcileLogWithSnapshot(last Last) error {
 	}
 	var l raft.Log
 	err = s.cfg.Log.GetLog(last.Index, &l)
-	// When it is missing, a stop came between the two steps of an install. The snapshot has all
-	// these entries, and the log takes none that does not follow its last.
+	// If the entry is missing, the node stopped between the two steps of installing a snapshot. The snapshot covers
+	// all entries of the log. They must be deleted, because the log only accepts entries that directly follow its
+	// last one.
 	missing := errors.Is(err, raft.ErrLogNotFound)
 	if !missing && (err != nil || l.Term == last.Term) {
 		return err
 	}
-	// What a snapshot has is committed. So the log is another history: whatever it has beyond
-	// was never acknowledged.
+	// Everything in a snapshot is committed. A log that conflicts with the snapshot is therefore from a deposed
+	// leader, and its entries after the snapshot were never acknowledged to a client.
 	s.cfg.Logger.Warn("discarding log entries that are covered by the latest snapshot or were never committed",
 		"entries", end-first+1, "snapshot_index", last.Index)
 	return s.cfg.Log.DeleteRange(first, end)
 }
 
-// CheckGap refuses a replica whose log has the entries from first to end, when some are missing
-// between the newest snapshot and these.
+// CheckGap returns a *wal.DamageError if entries are missing between a replica's newest snapshot, which ends at
+// last, and its log, which has the entries from first to end.
 func CheckGap(replicaDir string, first, end uint64, last Last) error {
 	if end <= last.Index || first <= last.Index+1 {
 		return nil

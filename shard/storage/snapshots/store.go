@@ -1,11 +1,10 @@
-// Package snapshots keeps the snapshots of a replica on disk, and its log consistent with
-// them.
+// Package snapshots stores the snapshots of a replica on disk, and keeps the replica's log consistent with them.
 //
-// They are the files that hashicorp/raft makes, and this package adds what Raft leaves out: a snapshot
-// that can't be written ends the node, as a log entry does; a power failure leaves the old
-// ones or the new one; and damage is found before Raft starts. Raft would pass a damaged
-// snapshot over and take an older one, and the replica would come back without entries that
-// it once acknowledged.
+// It wraps the file snapshot store of hashicorp/raft, and adds these guarantees:
+//   - A failure to write a snapshot stops the node, as a failure to write a log entry does.
+//   - A power failure leaves either the old snapshots or a complete new one.
+//   - Damage is detected before Raft starts. Raft itself would skip a damaged snapshot and load an older one, and
+//     the replica would come back without entries that it had acknowledged.
 package snapshots
 
 import (
@@ -26,59 +25,63 @@ import (
 )
 
 const (
-	// retainedSnapshots keeps the snapshot before the newest for repairs by hand.
+	// retainedSnapshots is the number of snapshots to keep. The older one is for manual repairs.
 	retainedSnapshots = 2
 
-	// These names are Raft's.
+	// These names are defined by hashicorp/raft.
 	snapshotsDir = "snapshots"
 	metaFile     = "meta.json"
 	tmpSuffix    = ".tmp"
 )
 
-// StateFile is the file of a snapshot that has the state; this name is Raft's too.
+// StateFile is the name of the file that holds a snapshot's state. The name is defined by hashicorp/raft.
 const StateFile = "state.bin"
 
-// Config is what a Store is made from.
+// Config configures a Store.
 type Config struct {
-	Dir string        // of the replica
-	Log raft.LogStore // of the replica; Open may cut it
-	// Fatal ends the node. It returns.
+	Dir string        // the replica's directory
+	Log raft.LogStore // the replica's log, which Open may empty
+	// Fatal stops the node. It returns to its caller.
 	Fatal func(error)
-	// Written is told the size of each snapshot that is durable, own or received.
+	// OnWritten is called with the size of each snapshot once it is durable, whether it was taken locally or
+	// received.
 	Written func(bytes int64)
 	Logger  *slog.Logger
 }
 
-// Store is a raft.SnapshotStore. Its own methods may be called from any goroutine.
+// Store implements raft.SnapshotStore. The methods that it adds are safe for concurrent use.
 type Store struct {
 	*raft.FileSnapshotStore
-	cfg         Config
-	newest      atomic.Pointer[Last]
-	lastCreated chan time.Time // when the last snapshot got its name; empty while one gets it
+	cfg    Config
+	newest atomic.Pointer[Last]
+	// lastCreated holds the time at which the last snapshot was created. It is empty during a creation, and so also
+	// acts as a lock.
+	lastCreated chan time.Time
 }
 
-// Last is the last log entry in a snapshot. The zero value: there is no snapshot.
+// LastEntry identifies the last log entry that a snapshot covers. The zero value means that there is no snapshot.
 type Last struct{ Index, Term uint64 }
 
-// Open opens the snapshots of a replica, and drops what its log has beside them. An error says
-// what is damaged; then nothing was changed.
+// Open verifies and opens the snapshots of a replica. It empties a log that conflicts with the newest snapshot, and
+// removes incomplete snapshots. If it finds damage, it returns an error and modifies nothing.
 func Open(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, lastCreated: make(chan time.Time, 1)}
 	s.lastCreated <- time.Time{}
 	if err := atomicfile.MakeDir(s.path()); err != nil {
 		return nil, fmt.Errorf("create replica directory: %w", err)
 	}
-	var err error
-	// What it logs, it returns as well.
-	if s.FileSnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(cfg.Dir, retainedSnapshots, hclog.NewNullLogger()); err != nil {
+	// The file store needs no logger, because it also returns the errors that it logs.
+	fileStore, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, retainedSnapshots, hclog.NewNullLogger())
+	if err != nil {
 		return nil, fmt.Errorf("open snapshots: %w", err)
 	}
+	s.FileSnapshotStore = fileStore
 	last, leftovers, err := s.verify()
 	if err != nil {
 		return nil, err
 	}
 	s.newest.Store(&last)
-	// The log is cut by the newest snapshot, whose name may not be durable yet.
+	// The log may be emptied on the strength of the newest snapshot, so that snapshot's name must be durable first.
 	if err := platform.SyncDir(s.path()); err != nil {
 		return nil, fmt.Errorf("fsync snapshot directory in %s: %w", cfg.Dir, err)
 	}
@@ -93,20 +96,21 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// path is the directory of all snapshots, or of the one with a name.
+// path returns the directory that holds all snapshots, or the directory of the named snapshot.
 func (s *Store) path(snapshot ...string) string {
 	return filepath.Join(append([]string{s.cfg.Dir, snapshotsDir}, snapshot...)...)
 }
 
-// Last is the last entry in the newest snapshot.
+// LastEntry returns the last entry that the newest snapshot covers.
 func (s *Store) Last() Last { return *s.newest.Load() }
 
-// Damaged is the error for snapshots that can't be used.
+// DamageError wraps err, a failure to load the store's snapshots, as NewDamageError does.
 func (s *Store) Damaged(err error) error { return s.damageErrorAt(s.path(), err) }
 
 func (s *Store) damageErrorAt(path string, err error) error { return Damage(s.cfg.Dir, path, err) }
 
-// Damage is the error for a snapshot of a replica, or one of its files, that can't be read.
+// NewDamageError returns a *wal.DamageError for a snapshot or snapshot file at path that cannot be read. It returns
+// err unchanged if err is only an access error (see wal.IsAccessError).
 func Damage(replicaDir, path string, err error) error {
 	if wal.Unread(err) {
 		return err
@@ -115,30 +119,33 @@ func Damage(replicaDir, path string, err error) error {
 }
 
 // Create implements raft.SnapshotStore.
-func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
-	// Raft tells snapshots of the same entry apart by the millisecond in their names.
+func (s *Store) Create(
+	version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
+	// Raft distinguishes snapshots of the same entry by the millisecond in their names, so wait for a new
+	// millisecond.
 	time.Sleep(time.Until((<-s.lastCreated).Add(time.Millisecond)))
 	k, err := s.FileSnapshotStore.Create(version, index, term, c, cIndex, t)
 	s.lastCreated <- time.Now()
 	if err != nil {
 		return nil, s.fail(err)
 	}
-	// Raft syncs the files, but not their names in the new directory.
+	// Raft fsyncs the files, but not the new directory that holds their names.
 	if err := platform.SyncDir(s.path(k.ID() + tmpSuffix)); err != nil {
 		return nil, s.fail(errors.Join(err, k.Cancel()))
 	}
 	return &sink{SnapshotSink: k, store: s, last: Last{index, term}}, nil
 }
 
-// fail ends the node for a snapshot that could not be written.
+// fail stops the node because a snapshot could not be written, and returns the error that it reported.
 func (s *Store) fail(err error) error {
 	err = fmt.Errorf("cannot write a snapshot to %s: %w. The node is exiting. Check the disk and its free space, then restart the node", s.cfg.Dir, err)
 	s.cfg.Fatal(err)
 	return err
 }
 
-// recordWritten notes a durable snapshot. One that the leader sent may be older than one that was
-// written here meanwhile.
+// recordWritten records that a snapshot is durable. The newest index never decreases, because a snapshot from the
+// leader may be older than one that was taken locally in the meantime.
 func (s *Store) recordWritten(last Last, size int64) {
 	for old := s.newest.Load(); last.Index > old.Index && !s.newest.CompareAndSwap(old, &last); {
 		old = s.newest.Load()
@@ -148,7 +155,7 @@ func (s *Store) recordWritten(last Last, size int64) {
 	s.exitOnLogConflict(last)
 }
 
-// sink is a snapshot that is being written.
+// sink is a snapshot that is being written. It stops the node if a write fails.
 type sink struct {
 	raft.SnapshotSink
 	store *Store

@@ -18,14 +18,14 @@ import (
 	"stockade/internal/atomicfile"
 )
 
-// verify examines what is on disk: the metadata of all snapshots and the whole of the newest,
-// whose last entry it gives. left are the paths of what crashes left of others.
+// verify checks the metadata of all snapshots and the whole content of the newest one. It returns the last entry of
+// the newest snapshot, and the paths of the incomplete snapshots that crashes have left.
 func (s *Store) verify() (last Last, leftovers []string, err error) {
 	entries, err := os.ReadDir(s.path())
 	if err != nil {
 		return last, nil, fmt.Errorf("read snapshots: %w", err)
 	}
-	all, err := s.List() // the newest first, without those whose metadata can't be read
+	all, err := s.List() // newest first; omits snapshots with unreadable metadata
 	if err != nil {
 		return last, nil, err
 	}
@@ -44,16 +44,16 @@ func (s *Store) verify() (last Last, leftovers []string, err error) {
 	if len(all) == 0 {
 		return last, leftovers, nil
 	}
-	meta, content, err := s.Open(all[0].ID) // compares the checksum
+	meta, content, err := s.Open(all[0].ID) // verifies the checksum
 	if err != nil {
 		return last, nil, s.damageErrorAt(s.path(all[0].ID), err)
 	}
 	return Last{meta.Index, meta.Term}, leftovers, content.Close()
 }
 
-// isPartlyRemoved reports whether a crash interrupted the removal of a snapshot: its
-// metadata are gone, and there are enough newer ones. They are compared as Raft does it, because several can have
-// the same last entry: a leader may have to send one again.
+// isPartlyRemoved reports whether a crash interrupted the removal of a snapshot. That is the case if its metadata
+// file is missing and enough newer snapshots exist. Snapshots are ordered by term, index and name, as Raft orders
+// them. The name matters because a leader may send a snapshot of the same entry twice.
 func isPartlyRemoved(snapshot string, all []*raft.SnapshotMeta) bool {
 	if _, err := os.Stat(filepath.Join(snapshot, metaFile)); !errors.Is(err, fs.ErrNotExist) || len(all) < retainedSnapshots {
 		return false
@@ -66,15 +66,15 @@ func isPartlyRemoved(snapshot string, all []*raft.SnapshotMeta) bool {
 	return cmp.Or(cmp.Compare(last.Term, kept.Term), cmp.Compare(last.Index, kept.Index), cmp.Compare(name, kept.ID)) < 0
 }
 
-// Found is a snapshot in the directory of a replica.
+// Info describes a snapshot in a replica's directory.
 type Found struct {
 	Last
-	State string // path of the file with the state, which was not read
-	Err   error  // what is damaged of the rest
+	State string // path of the state file, which Find does not verify
+	Err   error  // damage in the metadata, if any
 }
 
-// Find lists the snapshots of a replica, the newest first, without what crashes left of others.
-// It changes nothing.
+// Find lists the snapshots of a replica, newest first. It omits the incomplete snapshots that crashes have left,
+// and does not modify any file.
 func Find(replicaDir string) (all []Found, err error) {
 	entries, err := os.ReadDir(filepath.Join(replicaDir, snapshotsDir))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -91,7 +91,7 @@ func Find(replicaDir string) (all []Found, err error) {
 		snapshot := filepath.Dir(all[i].State)
 		err := checkMeta(snapshot)
 		if errors.Is(err, fs.ErrNotExist) && i >= retainedSnapshots {
-			return all[:i], nil // its removal was interrupted
+			return all[:i], nil // The removal of this snapshot was interrupted.
 		}
 		if err != nil {
 			all[i].Err = Damage(replicaDir, filepath.Join(snapshot, metaFile), err)
@@ -100,9 +100,8 @@ func Find(replicaDir string) (all []Found, err error) {
 	return all, err
 }
 
-// metaChecksumFile has the checksum of a snapshot's metadata, in hexadecimal digits. Raft writes
-// none, and the metadata say who votes: a replica that is wrong about that may count a
-// majority that is none.
+// metaChecksumFile holds the checksum of a snapshot's metadata, in hexadecimal. Raft writes no such checksum. The
+// metadata lists the voters, and a replica with a corrupt list could count a quorum that does not exist.
 const metaChecksumFile = "meta.crc32c"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -119,8 +118,8 @@ func writeMetaChecksum(snapshot string) error {
 	return atomicfile.WriteFile(filepath.Join(snapshot, metaChecksumFile), metaChecksum(meta))
 }
 
-// checkMeta returns an error if a snapshot's metadata are damaged. The checksum may be missing: earlier
-// versions wrote none, and a crash may have come before it.
+// checkMeta returns an error if a snapshot's metadata is damaged. It accepts a missing checksum, because earlier
+// releases wrote none, and a crash can occur before the checksum is written.
 func checkMeta(snapshot string) error {
 	data, err := atomicfile.ReadFile(filepath.Join(snapshot, metaFile))
 	if err != nil {
@@ -138,7 +137,7 @@ func checkMeta(snapshot string) error {
 	if err := json.Unmarshal(data, &meta); err != nil {
 		return err
 	}
-	if meta.Version != raft.SnapshotVersionMax { // Raft would pass it over, and take an older one
+	if meta.Version != raft.SnapshotVersionMax { // Raft would skip this snapshot and load an older one.
 		return fmt.Errorf("unsupported metadata version %d", meta.Version)
 	}
 	if name := filepath.Base(snapshot); meta.ID != name || !strings.HasPrefix(name, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {

@@ -1,17 +1,17 @@
-// Package wal is the shared write-ahead log of all replicas of a node, with their terms and
+// Package wal is the write-ahead log (WAL) that all replicas of a node share. It also stores their Raft terms and
 // votes.
 //
-// Concurrent appends of all replicas share one write and one sync: a single writer takes everything
-// that is waiting, writes and syncs it, and wakes the callers. Each replica has a [Log] of its own,
-// which implements Raft's stores.
+// Concurrent appends of all replicas share one write and one fsync. A single writer takes everything that is
+// waiting, writes and fsyncs it, and wakes the callers. Each replica has its own [Log], which implements Raft's
+// storage interfaces.
 //
 // # Format
 //
-// The journal is a sequence of frames in preallocated segment files of a fixed size, which are
-// reused. Numbers are little-endian.
+// The WAL is a sequence of frames in preallocated segment files of a fixed size, which are reused. Numbers are
+// little-endian, and sizes are in bytes.
 //
 //	frame:
-//	  checksum  4 bytes  CRC-32C of the journal's id and of everything after this field
+//	  checksum  4 bytes  CRC-32C of the WAL's ID and of everything after this field
 //	  length    4 bytes  of the records
 //	  position  8 bytes  total bytes of the frames before this one
 //	  records, and zeros up to a multiple of 8 bytes
@@ -19,23 +19,28 @@
 //	record:
 //	  1  entry     shard 2, length of the data 4, checksum 4, index 8, term 8, type 1, data
 //	  2  bounds    shard 2, first index 8, last index 8; both 0: the log is empty
-//	  3  segments  number 2, then for each: file 4, start position 8, end position 8
+//	  3  segments  count 2, then for each: file 4, start position 8, end position 8
 //
-// A replica's log has the range of its last bounds record, and for each index the entry written
-// last. So appending, truncating and copying need no other records, and a segment can be reused
-// once it has no live data. The first frame of a segment lists all live segments and repeats the
-// bounds of all replicas. Live entries in a mostly unused segment are copied to the newest one; the
-// old one is reused after the next first frame has left it out.
+// A replica's log covers the index range of its last bounds record. For each index, the entry that was written last
+// is the valid one. Appending, truncating and copying therefore need no other kinds of record, and a segment can be
+// reused once it has no live entries.
 //
-// A write begins only after the previous one was synced, so a crash can tear only the last frame.
-// That one was not acknowledged, and is dropped. The position distinguishes new frames from those
-// of a file's earlier use. An unreadable frame with others behind it is damage: the node does not
-// start (see [DamageError]).
+// The first frame of a segment lists all live segments and repeats the bounds of all replicas. The live entries of
+// a mostly unused segment are copied to the active segment. The old segment is reused after the first frame of a
+// later segment has omitted it.
+//
+// A write starts only after the previous write was fsynced, so a crash can tear only the last frame. That frame was
+// never acknowledged, and is dropped. The position field distinguishes current frames from those of a file's
+// earlier use. An unreadable frame that is followed by valid frames means corruption, and the node does not start
+// (see [DamageError]).
 //
 // # Trade-offs
 //
-// If the last frame was acknowledged and then damaged, that looks like a torn write. A write that
-// fails or exceeds its deadline ends the node and is never retried: after a failed sync the kernel
-// drops the unwritten data, and the next sync succeeds. One log per replica (raft-wal, bolt) was
-// measured and rejected: 16 replicas need 16 syncs instead of one.
+// If the last frame was acknowledged and later corrupted, it cannot be distinguished from a torn write.
+//
+// A write that fails or times out stops the node and is never retried. After a failed fsync the kernel drops the
+// unwritten data, so the next fsync would succeed without having written it.
+//
+// One log per replica (raft-wal, bolt) was measured and rejected, because 16 replicas then need 16 fsyncs instead
+// of one.
 package wal

@@ -9,15 +9,15 @@ import (
 	"stockade/internal/platform"
 )
 
-// Files accesses the segment files. Tests use disks that lose unsynced data. Implementations are
-// safe for concurrent use.
+// Files is the file system that holds the segments. Tests replace it with a disk that loses unsynced data.
+// Implementations are safe for concurrent use.
 type Files interface {
 	// List returns the names of the files in a directory.
 	List(dir string) ([]string, error)
-	// Create makes a file of zeros, and syncs it and its directory, so that later writes change
-	// only its content.
+	// Create creates a file filled with zeros, and fsyncs the file and its directory. Later writes then change only
+	// the file's content, and no metadata.
 	Create(path string, size int64) error
-	// Open opens a file to read and write.
+	// Open opens a file for reading and writing.
 	Open(path string) (File, error)
 	// Remove removes a file.
 	Remove(path string) error
@@ -28,12 +28,12 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
-	// Sync returns when all writes are on disk.
+	// Sync blocks until all earlier writes are durable.
 	Sync() error
 	Size() (int64, error)
 }
 
-// OS is the machine's file system.
+// OS implements Files with the operating system's file system.
 type OS struct{}
 
 // List implements Files.

@@ -13,14 +13,15 @@ const (
 	frameHeaderLen = 16
 	frameAlign     = 8
 
-	// maxFrameLen bounds a frame: everything that 16 replicas can append at once is far below it.
+	// maxFrameLen limits the records of one frame, in bytes. It is far more than 16 replicas can append at once.
 	maxFrameLen = 1 << 30
 
 	recordEntry    = 1
 	recordBounds   = 2
 	recordSegments = 3
 
-	// entryHeaderLen is the fixed part of an entry record after entryPrefixLen; see the package comment.
+	// entryHeaderLen is the size of the fixed part of an entry record, after the prefix. The package comment
+	// describes the format.
 	entryHeaderLen  = 25
 	entryPrefixLen  = 3 // kind and shard
 	boundsLen       = 19
@@ -42,13 +43,14 @@ func (b bounds) len() uint64 {
 
 func (b bounds) contains(index uint64) bool { return b.first <= index && index <= b.last && index > 0 }
 
-// segmentRange is a segment in the list of live segments. end is 0 for the newest.
+// segmentRange identifies a segment file and the range of WAL positions that it holds. The end is 0 for the active
+// segment.
 type segmentRange struct {
 	file       uint32
 	begin, end uint64
 }
 
-// newFrame returns a buffer with room for a frame's header.
+// newFrame resets b to an empty frame, with space reserved for the header.
 func newFrame(b []byte) []byte { return append(b[:0], make([]byte, frameHeaderLen)...) }
 
 // sealFrame pads a frame and fills in its header.
@@ -67,7 +69,8 @@ func frameChecksum(id, frame []byte) uint32 {
 	return crc32.Update(crc32.Checksum(id, castagnoli), castagnoli, frame[checksumLen:])
 }
 
-// decodeFrame returns the frame at the start of b; ok is false if there is none.
+// decodeFrame returns the frame at the start of b and its position in the WAL. It returns false if b does not start
+// with a complete frame that has a valid checksum.
 func decodeFrame(b, id []byte) (frame []byte, position uint64, ok bool) {
 	if len(b) < frameHeaderLen {
 		return nil, 0, false
@@ -84,11 +87,12 @@ func decodeFrame(b, id []byte) (frame []byte, position uint64, ok bool) {
 	return frame, binary.LittleEndian.Uint64(frame[8:]), true
 }
 
+// frameRecords returns the records of a frame, without the header and the padding.
 func frameRecords(frame []byte) []byte {
 	return frame[frameHeaderLen : frameHeaderLen+binary.LittleEndian.Uint32(frame[4:])]
 }
 
-// appendEntry appends an entry. Its checksum is in its Extensions.
+// appendEntry appends an entry record to b. The entry's Extensions field must hold its checksum.
 func appendEntry(b []byte, shard uint16, l *raft.Log) []byte {
 	b = append(b, recordEntry)
 	b = binary.LittleEndian.AppendUint16(b, shard)
@@ -100,7 +104,8 @@ func appendEntry(b []byte, shard uint16, l *raft.Log) []byte {
 	return append(b, l.Data...)
 }
 
-// decodeEntry decodes and verifies an entry without its kind and shard. The entry points into b.
+// decodeEntry decodes an entry record without its prefix into l, and verifies the checksum. The entry points into
+// b.
 func decodeEntry(b []byte, l *raft.Log) error {
 	if len(b) < entryHeaderLen || int(binary.LittleEndian.Uint32(b)) != len(b)-entryHeaderLen {
 		return errors.New("invalid entry length")
@@ -115,7 +120,7 @@ func decodeEntry(b []byte, l *raft.Log) error {
 	return verifyEntry(l)
 }
 
-// verifyEntry checks an entry against its leader's checksum.
+// verifyEntry checks an entry against the checksum that its leader computed.
 func verifyEntry(l *raft.Log) error {
 	switch {
 	case len(l.Extensions) != checksumLen:
@@ -126,8 +131,8 @@ func verifyEntry(l *raft.Log) error {
 	return nil
 }
 
-// entryChecksum covers everything that must be equal on all replicas. The leader computes it, and
-// it stays with the entry on every disk.
+// entryChecksum computes the checksum of all fields that must be equal on all replicas. The leader computes it
+// once, and every replica stores it with the entry.
 func entryChecksum(l *raft.Log) uint32 {
 	var head [17]byte
 	binary.LittleEndian.PutUint64(head[0:], l.Index)
@@ -154,17 +159,19 @@ func appendSegments(b []byte, all []segmentRange) []byte {
 	return b
 }
 
-// recordVisitor receives the records of a frame.
+// recordVisitor receives the records of a frame from readRecords.
 type recordVisitor interface {
-	entry(shard uint16, index uint64, offset, size uint32) // offset: in the records, after the shard
+	// entry receives the location of an entry. The offset is relative to the frame's records, and points past the
+	// record's prefix.
+	entry(shard uint16, index uint64, offset, size uint32)
 	bounds(shard uint16, b bounds)
 	segments(all []segmentRange)
 }
 
 var errMalformedRecord = errors.New("malformed record")
 
-// readRecords decodes the records of a frame whose checksum is valid, so an invalid record was
-// written that way.
+// readRecords decodes the records of a frame and passes them to visitor. The frame's checksum has already been
+// verified, so an error means that the record was malformed when it was written.
 func readRecords(b []byte, visitor recordVisitor) error {
 	for at := 0; at < len(b); {
 		rest := b[at:]
@@ -174,7 +181,9 @@ func readRecords(b []byte, visitor recordVisitor) error {
 		}
 		switch rest[0] {
 		case recordEntry:
-			visitor.entry(binary.LittleEndian.Uint16(rest[1:]), binary.LittleEndian.Uint64(rest[entryPrefixLen+8:]), uint32(at+entryPrefixLen), uint32(size-entryPrefixLen))
+			shard := binary.LittleEndian.Uint16(rest[1:])
+			index := binary.LittleEndian.Uint64(rest[entryPrefixLen+8:])
+			visitor.entry(shard, index, uint32(at+entryPrefixLen), uint32(size-entryPrefixLen))
 		case recordBounds:
 			x := bounds{binary.LittleEndian.Uint64(rest[3:]), binary.LittleEndian.Uint64(rest[11:])}
 			if x.first > x.last || x.first == 0 && x.last > 0 {
@@ -189,7 +198,7 @@ func readRecords(b []byte, visitor recordVisitor) error {
 	return nil
 }
 
-// recordLen is the length of the record at the start of b; 0 if it is invalid.
+// recordLen returns the length of the record at the start of b, or 0 if the record is invalid.
 func recordLen(b []byte) int {
 	switch {
 	case b[0] == recordEntry && len(b) >= entryPrefixLen+entryHeaderLen:
@@ -205,7 +214,11 @@ func recordLen(b []byte) int {
 func readSegments(b []byte) []segmentRange {
 	all := make([]segmentRange, 0, len(b)/segmentRangeLen)
 	for ; len(b) >= segmentRangeLen; b = b[segmentRangeLen:] {
-		all = append(all, segmentRange{binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint64(b[4:]), binary.LittleEndian.Uint64(b[12:])})
+		all = append(all, segmentRange{
+			file:  binary.LittleEndian.Uint32(b),
+			begin: binary.LittleEndian.Uint64(b[4:]),
+			end:   binary.LittleEndian.Uint64(b[12:]),
+		})
 	}
 	return all
 }

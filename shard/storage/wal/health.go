@@ -12,18 +12,19 @@ import (
 	"time"
 )
 
-// failedWriteAdvice is the advice after a failed write.
+// failedWriteAdvice ends the error message of a failed write.
 const failedWriteAdvice = "The node is exiting because a failed write cannot be retried safely. Check the disk and its free space, then restart the node"
 
-// DamageError means that data on the disk was changed. The node must not continue, because
-// acknowledged entries may be lost.
+// DamageError reports that data on disk is corrupt, or has diverged from the other nodes. The node must not
+// continue, because acknowledged entries may be lost.
 type DamageError struct {
 	Path   string // the file or directory that is damaged
-	Offset int64  // in the file; -1: unknown
-	What   string // what was found
-	Repair string // what to do
+	Offset int64  // in the file; -1 if unknown
+	What   string // description of the damage
+	Repair string // instructions for the operator
 
-	Differs bool // nothing is damaged: the other nodes have something else
+	// Diverged is true if the data is intact but conflicts with the data of the other nodes.
+	Differs bool
 }
 
 // Error implements error.
@@ -39,15 +40,17 @@ func (e *DamageError) Error() string {
 	return fmt.Sprintf("%s %s: %s. The data was not modified. %s", where, wrong, e.What, e.Repair)
 }
 
-// Unread reports whether an error says nothing of what a file has: this process may not open it, or can't open any more.
+// IsAccessError reports whether err means that a file could not be opened, because of permissions, a read-only file
+// system or too many open files. Such an error is no evidence that the file is damaged.
 func Unread(err error) bool {
-	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.EROFS)
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) ||
+		errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
-// repairPrecondition is what must hold before anything is moved away.
+// repairPrecondition is the part of the repair advice that says what to verify before moving any data away.
 const repairPrecondition = "check the disk, and run stockade health against another node to confirm that the cluster is healthy without this node. Only if it is, "
 
-// damageError returns an error about a file of the journal.
+// damageError returns a *DamageError for a file of the WAL, with advice on how to rebuild the node.
 func (j *Journal) damageError(path string, offset int64, format string, args ...any) error {
 	return &DamageError{Path: path, Offset: offset, What: fmt.Sprintf(format, args...), Repair: fmt.Sprintf(
 		"To repair the node, "+repairPrecondition+"move the directory %s away and restart the node. "+
@@ -58,15 +61,15 @@ func (j *Journal) damageError(path string, offset int64, format string, args ...
 var ErrHung = errors.New("the disk has not responded")
 
 const (
-	// deadlineSteps splits a deadline into steps. If the process was suspended, all timers expire
-	// when it resumes; this counts as one step only.
+	// deadlineSteps is the number of timer ticks into which the write timeout is divided. Time during which the
+	// process was suspended counts as only one tick, so a suspension does not look like a hung disk.
 	deadlineSteps = 20
 
-	// slowWriteThreshold is how long a write may take before it is reported.
+	// slowWriteThreshold is how long a write may take before CheckSlowWrite reports it.
 	slowWriteThreshold = time.Second
 )
 
-// health ends the node after the first write that fails or takes too long.
+// health monitors the WAL's writes, and stops the node after the first write that fails or times out.
 type health struct {
 	cfg    Config
 	once   sync.Once
@@ -76,17 +79,18 @@ type health struct {
 	frameWrite, voteWrite writeTimer
 }
 
-// writeTimer is the time when the current write began, nil if there is none.
+// writeTimer holds the start time of the write in progress, or nil if there is none.
 type writeTimer struct{ began atomic.Pointer[time.Time] }
 
-// beginWrite records the start of a write. The function that it returns records the end.
+// beginWrite records the start of a write, and returns a function that records its end.
 func (h *health) beginWrite(w *writeTimer) (end func()) {
 	now := time.Now()
 	w.began.Store(&now)
 	return func() { w.began.Store(nil) }
 }
 
-// watchWrites ends the node if a write takes longer than the deadline.
+// watchWrites stops the node if a single write takes longer than deadline. It runs until the WAL fails or is
+// closed.
 func (h *health) watchWrites(deadline time.Duration, closed <-chan struct{}) {
 	step := time.NewTicker(deadline / deadlineSteps)
 	defer step.Stop()
@@ -104,7 +108,10 @@ func (h *health) watchWrites(deadline time.Duration, closed <-chan struct{}) {
 			began := w.began.Load()
 			if began == nil || began != seen[i] {
 				seen[i], steps[i] = began, 0
-			} else if steps[i]++; steps[i] >= deadlineSteps-1 {
+				continue
+			}
+			steps[i]++
+			if steps[i] >= deadlineSteps-1 {
 				h.fail(fmt.Errorf("cannot write to %s: %w for %v. %s", h.cfg.Dir, ErrHung, deadline, failedWriteAdvice))
 				return
 			}
@@ -112,7 +119,7 @@ func (h *health) watchWrites(deadline time.Duration, closed <-chan struct{}) {
 	}
 }
 
-// fail ends the node. Only the first call has an effect.
+// fail records err and stops the node through Config.Fatal. Only the first call has an effect.
 func (h *health) fail(err error) {
 	h.once.Do(func() {
 		h.err = err
@@ -121,7 +128,7 @@ func (h *health) fail(err error) {
 	})
 }
 
-// Failure is the first failure; nil if there was none.
+// Failure returns the error that made the WAL fail, or nil if it has not failed.
 func (h *health) Failure() error {
 	select {
 	case <-h.failed:
@@ -131,7 +138,7 @@ func (h *health) Failure() error {
 	}
 }
 
-// Slow returns an error if a write has taken a second or more so far, else nil.
+// CheckSlowWrite returns an error if a write has been in progress for a second or more.
 func (h *health) Slow() error {
 	for _, w := range []*writeTimer{&h.frameWrite, &h.voteWrite} {
 		if began := w.began.Load(); began != nil && time.Since(*began) >= slowWriteThreshold {
@@ -141,15 +148,16 @@ func (h *health) Slow() error {
 	return nil
 }
 
-// Fail ends the node, and the calling goroutine after its deferred functions, so that Raft does not
-// continue after a failed write.
+// Fail stops the node, and ends the calling goroutine with runtime.Goexit, so that Raft cannot continue after a
+// failed write.
 func (h *health) Fail(err error) {
 	h.fail(err)
 	runtime.Goexit()
 }
 
-// Try runs f on a goroutine of its own, and returns the failure if the journal ended that. f calls
-// into Raft and so into the journal.
+// RunGuarded runs f, which calls into Raft and therefore into the WAL, and returns its error. It uses a separate
+// goroutine, so that Fail cannot end the caller's goroutine. If the WAL has failed, RunGuarded returns that failure
+// instead.
 func (h *health) Try(f func() error) error {
 	result := make(chan error, 1)
 	go func() {
@@ -165,8 +173,8 @@ func (h *health) Try(f func() error) error {
 	return <-result
 }
 
-// guardPanic turns a panic of f into an error: bolt panics on invalid pages, and reading its mapped
-// file faults if the disk has an error.
+// guardPanic calls f, and converts a panic or a memory fault into an error. Bolt panics on invalid pages, and
+// reading its memory-mapped file faults on a disk error.
 func guardPanic(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// load reads the votes and all segments that count, and gives the last frame. It changes nothing.
+// load reads and verifies the votes and all live segments, and returns the last frame. It does not modify any file.
 func (w *writer) load() (last []byte, err error) {
 	j := w.wal
 	if err := j.loadVotes(); err != nil {
@@ -30,8 +30,8 @@ func (w *writer) load() (last []byte, err error) {
 	return l.lastFrame, l.buildLogs()
 }
 
-// findSegments opens all segments and finds the live ones: they are listed in the first frame with
-// the highest position.
+// findSegments opens all segment files, and sorts them into active, sealed and spare. The segment whose first frame
+// has the highest position is the active one, and that frame lists the live segments.
 func (w *writer) findSegments() error {
 	j := w.wal
 	names, err := j.cfg.Files.List(j.cfg.Dir)
@@ -49,13 +49,16 @@ func (w *writer) findSegments() error {
 		if err != nil {
 			return err
 		}
-		j.segments[file], w.lastFile = s, max(w.lastFile, file)
+		j.segments[file] = s
+		w.lastFile = max(w.lastFile, file)
 		all, begin, err := w.readSegmentList(s)
 		if err != nil {
 			return err
 		}
 		if all != nil && (w.active == nil || begin > w.active.begin) {
-			s.begin, w.active, liveSegments = begin, s, all
+			s.begin = begin
+			w.active = s
+			liveSegments = all
 		}
 	}
 	if w.active == nil {
@@ -77,7 +80,8 @@ func (w *writer) findSegments() error {
 	return nil
 }
 
-// readSegmentList returns the segments listed in a segment's first frame; nil if that is not valid.
+// readSegmentList returns the live segments that the first frame of s lists, and the position of that frame. It
+// returns nil if the frame is not valid.
 func (w *writer) readSegmentList(s *segment) (liveSegments []segmentRange, begin uint64, err error) {
 	j := w.wal
 	size, err := s.Size()
@@ -100,11 +104,11 @@ func (w *writer) readSegmentList(s *segment) (liveSegments []segmentRange, begin
 		return nil, 0, nil
 	}
 	var first segmentListVisitor
-	_ = readRecords(frameRecords(frame), &first) // load reports invalid records
+	_ = readRecords(frameRecords(frame), &first) // loadSegment reports invalid records.
 	return first.liveSegments, begin, nil
 }
 
-// segmentListVisitor reads the list of segments in a frame.
+// segmentListVisitor is a recordVisitor that extracts the list of live segments from a frame.
 type segmentListVisitor struct{ liveSegments []segmentRange }
 
 func (*segmentListVisitor) entry(uint16, uint64, uint32, uint32) {}
@@ -121,16 +125,16 @@ func (s *segment) readAll() ([]byte, error) {
 	return b, err
 }
 
-// loader reads frames in order. For each index the last entry counts.
+// loader is a recordVisitor that replays the frames in order. For each index, the last entry wins.
 type loader struct {
 	writer    *writer
-	entries   []map[uint64]diskExtent
-	lastFrame []byte // the last frame
+	entries   []map[uint64]diskExtent // by shard and index
+	lastFrame []byte
 
-	// The current frame:
+	// The following fields describe the current frame.
 	segment       *segment
-	recordsOffset uint32 // start of the records in the segment
-	unknownShard  bool   // it names a shard that does not exist
+	recordsOffset uint32 // offset of the frame's records in the segment
+	unknownShard  bool   // A record names a shard that does not exist.
 }
 
 func (l *loader) entry(shard uint16, index uint64, offset, size uint32) {
@@ -151,8 +155,8 @@ func (l *loader) bounds(shard uint16, b bounds) {
 
 func (l *loader) segments([]segmentRange) {}
 
-// loadSegment reads a segment. A sealed one must have all its frames. The newest one ends at the first
-// invalid frame, if no valid one follows.
+// loadSegment replays the frames of s up to the first invalid one. A sealed segment must be complete. For the
+// active segment, checkNoFramesAfterEnd later verifies that the invalid frame is really the end of the WAL.
 func (l *loader) loadSegment(s *segment) error {
 	w, j := l.writer, l.writer.wal
 	content, err := s.readAll()
@@ -179,9 +183,9 @@ func (l *loader) loadSegment(s *segment) error {
 	return nil
 }
 
-// checkNoFramesAfterEnd searches for valid frames behind the apparent end of the journal: then a frame before
-// them is damaged. Positions grow with offsets within a segment. If the first frame of the newest
-// segment is damaged, that segment starts at the apparent end.
+// checkNoFramesAfterEnd searches for a valid frame after the apparent end of the WAL, which would prove that an
+// earlier frame is damaged. It also searches the spare segments. If the first frame of the true active segment is
+// damaged, that segment looks like a spare one, and starts at the apparent end.
 func (w *writer) checkNoFramesAfterEnd() error {
 	j := w.wal
 	for _, s := range append(slices.Clone(w.spare), w.active) {
@@ -200,8 +204,9 @@ func (w *writer) checkNoFramesAfterEnd() error {
 	return nil
 }
 
-// findValidFrame finds a frame from an offset on, in a segment that has its first one at the position
-// begin; -1: there is none.
+// findValidFrame returns the offset of the first valid frame at or after from, or -1 if there is none. The argument
+// begin is the WAL position of the segment's start, which determines the position that a frame must have at each
+// offset.
 func findValidFrame(content []byte, from int64, begin uint64, id []byte) int64 {
 	for at := from; at+frameHeaderLen <= int64(len(content)); at += frameAlign {
 		if binary.LittleEndian.Uint64(content[at+8:]) != begin+uint64(at) {
@@ -214,7 +219,7 @@ func findValidFrame(content []byte, from int64, begin uint64, id []byte) int64 {
 	return -1
 }
 
-// buildLogs makes the logs from what was read.
+// buildLogs initializes each Log from the replayed records. It fails if an entry within a log's bounds is missing.
 func (l *loader) buildLogs() error {
 	j := l.writer.wal
 	for shard, log := range j.logs {
@@ -233,8 +238,9 @@ func (l *loader) buildLogs() error {
 	return nil
 }
 
-// rewriteLastFrame writes the last frame again. If the process was killed before its sync, or after a
-// failed one, the frame may be only in the kernel's page cache, and no later sync would write it.
+// rewriteLastFrame writes and fsyncs the last frame again. If the process was killed before the frame's fsync, or
+// after a failed one, the frame may exist only in the kernel's page cache. No later fsync would be certain to write
+// it.
 func (w *writer) rewriteLastFrame(frame []byte) error {
 	if _, err := w.active.WriteAt(frame, w.active.usedBytes-int64(len(frame))); err != nil {
 		return err

@@ -8,43 +8,43 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Log is a replica's part of the journal, a raft.LogStore. If a write fails or damage is read, the
-// node ends, and the calling goroutine with it; see Journal.Fail.
+// Log is one replica's part of the WAL, and implements raft.LogStore. If a write fails or a read finds damage, the
+// node stops and the calling goroutine ends. See WAL.Fail.
 type Log struct {
 	wal            *Journal
 	shard          uint16
 	votes          *Votes
-	replicaDir     string // its directory, for messages
-	progress       func() (snapshot, commit uint64)
-	mayAppendAsync func(entries []*raft.Log) bool // nil: never
+	replicaDir     string                           // used in error messages
+	progress       func() (snapshot, commit uint64) // see ProtectCommitted
+	mayAppendAsync func(entries []*raft.Log) bool   // see AllowAsyncAppend; may be nil
 
-	// Journal.mu guards:
-	current bounds
+	// WAL.mu guards the following fields.
+	current bounds       // includes changes that are not durable yet
 	durable bounds       // the bounds on disk
-	extents []diskExtent // of the entries in order
-	// recent has the newest entries, including all that are not on disk yet.
+	extents []diskExtent // one per entry, in index order
+	// recent caches the newest entries, including all that are not durable yet.
 	recent         []*raft.Log
-	lastAppendDone <-chan struct{} // closed once all appended entries are on disk; nil if they are
+	lastAppendDone <-chan struct{} // closed once the last append is durable; nil before the first
 }
 
-// diskExtent is the position of an entry on disk; the zero value if it is not written yet.
+// diskExtent is the location of an entry on disk. It is zero until the entry has been written.
 type diskExtent struct {
 	file, offset, size uint32
 }
 
-// Protect makes the log refuse deletions that would lose applied entries. settled returns the last
-// entry of the newest snapshot, and the last one known to be committed; replica is its directory.
-// It must be called before Raft starts.
+// ProtectCommitted makes the log reject deletions that would lose committed entries. The function progress returns
+// the last index of the newest snapshot, and the last index that is known to be committed. ProtectCommitted must be
+// called before Raft starts.
 func (l *Log) Protect(replicaDir string, progress func() (snapshot, commit uint64)) {
 	l.replicaDir, l.progress = replicaDir, progress
 }
 
-// Early makes StoreLogs return before entries are on disk if may returns true for them, so that a
-// leader syncs concurrently with its followers. The caller must call Sync before it counts these
-// entries as stored. Early must be called before Raft starts.
+// AllowAsyncAppend makes StoreLogs return before the entries are durable whenever allow returns true for them. This
+// lets a leader fsync concurrently with its followers. The caller must call Sync before it counts such entries as
+// stored. AllowAsyncAppend must be called before Raft starts.
 func (l *Log) Early(allow func(entries []*raft.Log) bool) { l.mayAppendAsync = allow }
 
-// Sync returns when everything appended before is on disk.
+// Sync blocks until all entries appended so far are durable.
 func (l *Log) Sync() error {
 	l.wal.mu.Lock()
 	last := l.lastAppendDone
@@ -55,8 +55,8 @@ func (l *Log) Sync() error {
 	return l.waitDurable(last)
 }
 
-// Reset durably empties the log of a replica that will be rebuilt from the others, and withholds
-// its vote.
+// Reset durably empties the log and withholds the replica's vote, so that the replica can be rebuilt from the
+// others.
 func (l *Log) Reset() error {
 	l.votes.Withhold(true)
 	b := l.bounds()
@@ -67,8 +67,9 @@ func (l *Log) Reset() error {
 	return l.waitDurable(written)
 }
 
-// IsMonotonic implements raft.MonotonicLogStore: after a snapshot was installed, Raft empties the
-// log. Entries below the snapshot may not have been committed, and a leader would replicate them.
+// IsMonotonic implements raft.MonotonicLogStore. It returns true, so that Raft empties the log after it has
+// installed a snapshot. The entries before the snapshot may never have been committed, and the replica would
+// replicate them if it became the leader.
 func (l *Log) IsMonotonic() bool { return true }
 
 // FirstIndex implements raft.LogStore.
@@ -86,8 +87,8 @@ func (l *Log) bounds() bounds {
 // StoreLog implements raft.LogStore.
 func (l *Log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs implements raft.LogStore. It returns when the entries are on disk, or earlier if Early
-// allows it. New entries get a checksum; those from a leader must have a valid one.
+// StoreLogs implements raft.LogStore. It returns when the entries are durable, or earlier if AllowAsyncAppend
+// permits that. It adds a checksum to new entries, and verifies the checksum of entries that come from a leader.
 func (l *Log) StoreLogs(entries []*raft.Log) error {
 	for _, e := range entries {
 		if len(e.Extensions) == 0 {
@@ -103,7 +104,8 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	return l.waitDurable(written)
 }
 
-// waitDurable returns when a frame is on disk.
+// waitDurable blocks until written is closed, which means that its frame is durable. If the WAL fails first, the
+// calling goroutine ends.
 func (l *Log) waitDurable(written <-chan struct{}) error {
 	select {
 	case <-written:
@@ -119,7 +121,7 @@ func (l *Log) waitDurable(written <-chan struct{}) error {
 	return nil
 }
 
-// append adds entries to the next frame, and returns a channel that is closed when it is on disk.
+// append adds entries to the next batch, and returns a channel that is closed when that batch is durable.
 func (l *Log) append(entries []*raft.Log) (written <-chan struct{}, err error) {
 	if len(entries) == 0 {
 		return nil, nil
@@ -134,7 +136,13 @@ func (l *Log) append(entries []*raft.Log) (written <-chan struct{}, err error) {
 		if e.Index != l.current.last+1 {
 			return nil, fmt.Errorf("entry %d of shard %d does not follow entry %d", e.Index, l.shard, l.current.last)
 		}
-		b.entries = append(b.entries, batchEntry{log: l, index: e.Index, entry: e, offset: uint32(len(b.frame)) + entryPrefixLen, size: uint32(entryHeaderLen + len(e.Data))})
+		b.entries = append(b.entries, batchEntry{
+			log:    l,
+			index:  e.Index,
+			entry:  e,
+			offset: uint32(len(b.frame)) + entryPrefixLen,
+			size:   uint32(entryHeaderLen + len(e.Data)),
+		})
 		b.frame = appendEntry(b.frame, l.shard, e)
 		l.current.last = e.Index
 		l.extents = append(l.extents, diskExtent{})
@@ -146,7 +154,8 @@ func (l *Log) append(entries []*raft.Log) (written <-chan struct{}, err error) {
 	return b.done, nil
 }
 
-// appendBoundsRecord records the log's new bounds in the next frame.
+// appendBoundsRecord adds the log's current bounds to the next batch, and wakes the writer. The caller must hold
+// WAL.mu.
 func (l *Log) appendBoundsRecord() {
 	b := l.wal.nextBatch
 	b.frame = appendBounds(b.frame, l.shard, l.current)
@@ -154,7 +163,8 @@ func (l *Log) appendBoundsRecord() {
 	l.wal.wakeWriter()
 }
 
-// trimRecent drops older entries from memory, many at once.
+// trimRecent evicts old entries from the cache once the cache has twice its configured size. It keeps all entries
+// that are not on disk yet.
 func (l *Log) trimRecent() {
 	keep := l.wal.cfg.Recent
 	if len(l.recent) < 2*keep {
@@ -167,7 +177,8 @@ func (l *Log) trimRecent() {
 	l.recent = slices.Delete(l.recent, 0, len(old))
 }
 
-// recordExtent records the place of an entry on disk, unless the entry was deleted or replaced meanwhile.
+// recordExtent stores the disk location of an entry that has been written. It returns false if the entry was
+// deleted or replaced in the meantime.
 func (l *Log) recordExtent(e *batchEntry, at diskExtent) bool {
 	if !l.current.contains(e.index) {
 		return false
@@ -184,7 +195,8 @@ func (l *Log) recordExtent(e *batchEntry, at diskExtent) bool {
 	return true
 }
 
-// recentIndex is the position of an entry in recent; negative if it is not there.
+// recentIndex returns the position in l.recent of the entry with the given index. The result is negative if the
+// entry is not cached.
 func (l *Log) recentIndex(index uint64) int {
 	return int(index-l.current.first) - (len(l.extents) - len(l.recent))
 }
@@ -199,7 +211,8 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 		}
 		// The segment may have been reused meanwhile. Then the entry was copied or deleted.
 		before := at
-		if at, s, ok = l.find(index, entry); at == before && s != nil {
+		at, s, ok = l.find(index, entry)
+		if at == before && s != nil {
 			l.wal.Fail(l.wal.damageError(s.path, int64(at.offset), "cannot read entry %d of shard %d: %v", index, l.shard, err))
 		}
 	}
@@ -209,7 +222,8 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	return nil
 }
 
-// find returns an entry from memory, or else its place on disk.
+// find looks up an entry, and returns false if the log does not contain it. If the entry is cached, find copies it
+// to entry and returns a nil segment. Otherwise it returns the entry's location on disk.
 func (l *Log) find(index uint64, entry *raft.Log) (at diskExtent, s *segment, ok bool) {
 	l.wal.mu.Lock()
 	defer l.wal.mu.Unlock()
@@ -232,12 +246,12 @@ func readEntry(s *segment, at diskExtent, entry *raft.Log) error {
 	return decodeEntry(b, entry)
 }
 
-// DeleteRange implements raft.LogStore. It does not wait for the disk: frames are written in order,
-// so a crash that loses the deletion loses everything after it too.
+// DeleteRange implements raft.LogStore. It does not wait for the disk. Frames are written in order, so a crash that
+// loses the deletion also loses everything after it.
 //
-// Raft deletes entries at the start of the log if a snapshot has them, and at its end if the leader
-// has different ones. If a committed entry would be deleted at the end, two replicas have applied
-// different entries, and this one stops.
+// Raft deletes entries from the start of the log if a snapshot covers them, and from the end if they conflict with
+// the leader's log. A conflict with a committed entry means that two replicas have applied different entries, so
+// this node stops.
 func (l *Log) DeleteRange(low, high uint64) error {
 	if err := l.checkDeletion(low, high); err != nil {
 		l.wal.Fail(err)
@@ -246,7 +260,8 @@ func (l *Log) DeleteRange(low, high uint64) error {
 	return err
 }
 
-// deleteEntries removes entries from the log, and returns a channel that is closed when that is on disk.
+// deleteEntries removes the entries from low to high, which must be a prefix or a suffix of the log. It returns a
+// channel that is closed when the deletion is durable, or nil if there was nothing to delete.
 func (l *Log) deleteEntries(low, high uint64) (written <-chan struct{}, err error) {
 	j := l.wal
 	j.mu.Lock()
@@ -258,7 +273,9 @@ func (l *Log) deleteEntries(low, high uint64) (written <-chan struct{}, err erro
 	deleted := l.extents[low-l.current.first : high-l.current.first+1]
 	switch {
 	case low == l.current.first && high == l.current.last:
-		l.current, l.extents, l.recent = bounds{}, nil, nil
+		l.current = bounds{}
+		l.extents = nil
+		l.recent = nil
 	case low == l.current.first:
 		l.current.first = high + 1
 		l.extents = l.extents[len(deleted):]
@@ -281,8 +298,8 @@ func (l *Log) deleteEntries(low, high uint64) (written <-chan struct{}, err erro
 	return j.nextBatch.done, nil
 }
 
-// checkDeletion refuses to delete committed entries that no snapshot has, or entries that contradict a
-// snapshot.
+// checkDeletion returns an error if deleting the entries from low to high would lose committed entries that no
+// snapshot covers, or would truncate the log in conflict with a snapshot.
 func (l *Log) checkDeletion(low, high uint64) error {
 	snapshot, commit := l.progress()
 	first := l.bounds().first
@@ -299,14 +316,16 @@ func (l *Log) checkDeletion(low, high uint64) error {
 	return nil
 }
 
-// Differs is the error for an entry that was committed here, and that the others have replaced.
+// DivergenceError returns the error for an entry that was committed on this replica but that the other replicas
+// have replaced.
 func (l *Log) Differs(index uint64) error {
 	return &DamageError{Path: l.replicaDir, Offset: -1, Differs: true, What: fmt.Sprintf("their entry %d conflicts with the entry committed on this node", index),
 		Repair: "If other nodes were started from older copies of their disks, this node has the only record of later " +
 			"sales: keep this data directory and see docs/operations/recovery.md#stale-disks. Otherwise, this replica is incorrect. " + RepairReplica(l.replicaDir)}
 }
 
-// RepairReplica is the advice for a damaged replica if the journal is intact.
+// ReplicaRepairAdvice returns the repair instructions for the damaged replica in dir, for the case that the WAL is
+// intact.
 func RepairReplica(dir string) string {
 	return fmt.Sprintf("To repair the replica, "+repairPrecondition+
 		"move the directory %s away and restart the node. The replica is then rebuilt from the other nodes. Keep the moved directory until the rebuild is complete", dir)

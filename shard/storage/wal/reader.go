@@ -10,26 +10,26 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Held is what a journal has of a shard.
+// ShardSummary describes the log and the vote that a WAL holds for one shard.
 type Held struct {
-	First         uint64 `json:"first_index"` // 0, as the last one: there are no entries
+	First         uint64 `json:"first_index"` // First and Last are 0 if the log is empty.
 	FirstTerm     uint64 `json:"first_term"`  // of the first entry
 	Last          uint64 `json:"last_index"`
 	LastTerm      uint64 `json:"last_term"` // of the last entry
-	Term          uint64 `json:"term"`      // the current one
+	Term          uint64 `json:"term"`      // the replica's current term
 	VotedTerm     uint64 `json:"voted_term"`
 	VotedFor      string `json:"voted_for"`
 	VotesWithheld bool   `json:"votes_withheld"` // see Votes.Withheld
 }
 
-// Reader reads a journal, and changes nothing. Nobody may write to the journal meanwhile.
+// Reader gives read-only access to a WAL. No process may write to the WAL while the Reader is open.
 type Reader struct {
 	Held     []Held   // by shard
-	Segments []string // the files that this is in
+	Segments []string // paths of the live segments
 	wal      *Journal
 }
 
-// OpenReader verifies a journal as Open does.
+// OpenReader opens a WAL for reading, and verifies it as Open does.
 func OpenReader(dir string, shards int) (*Reader, error) {
 	r := &Reader{wal: newWAL(Config{Dir: dir, Shards: shards, Files: readOnly{}})}
 	_, err := r.wal.writer.load()
@@ -45,7 +45,7 @@ func OpenReader(dir string, shards int) (*Reader, error) {
 // Close closes the files.
 func (r *Reader) Close() error { return r.wal.writer.closeFiles() }
 
-// summarize finds out what there is.
+// summarize fills in the Reader's exported fields from the loaded WAL.
 func (r *Reader) summarize() error {
 	j := r.wal
 	for _, s := range append(slices.Clone(j.writer.sealed), j.writer.active) {
@@ -53,7 +53,14 @@ func (r *Reader) summarize() error {
 	}
 	for shard, l := range j.logs {
 		v := l.votes.vote
-		h := Held{First: l.current.first, Last: l.current.last, Term: v.term, VotedTerm: v.votedTerm, VotedFor: string(v.votedFor), VotesWithheld: v.withheld}
+		h := Held{
+			First:         l.current.first,
+			Last:          l.current.last,
+			Term:          v.term,
+			VotedTerm:     v.votedTerm,
+			VotedFor:      string(v.votedFor),
+			VotesWithheld: v.withheld,
+		}
 		if h.Last > 0 {
 			var first, last raft.Log
 			if err := errors.Join(r.Entry(shard, h.First, &first), r.Entry(shard, h.Last, &last)); err != nil {
@@ -66,14 +73,14 @@ func (r *Reader) summarize() error {
 	return nil
 }
 
-// Entry reads an entry of a shard that the journal has.
+// Entry reads a shard's entry with the given index. The index must be within the bounds of the shard's log.
 func (r *Reader) Entry(shard int, index uint64, entry *raft.Log) error {
 	l := r.wal.logs[shard]
 	at := l.extents[index-l.current.first]
 	return readEntry(r.wal.segments[at.file], at, entry)
 }
 
-// readOnly opens files only to read them.
+// readOnly is a Files that opens files read-only.
 type readOnly struct{ OS }
 
 // Open implements Files.
@@ -85,19 +92,21 @@ func (readOnly) Open(path string) (File, error) {
 	return osFile{f}, nil
 }
 
-// Segment is what a segment file has.
+// SegmentStats summarizes the content of a segment file.
 type Segment struct {
 	Size    int64 `json:"size"`
 	Used    int64 `json:"used"` // bytes of frames
 	Frames  int   `json:"frames"`
-	Entries int   `json:"entries"` // also those that the journal has replaced or dropped since
+	Entries int   `json:"entries"` // including entries that were later replaced or deleted
 }
 
-// ReadSegment reads a segment where it lies in its journal, and tells each of its entries. It changes nothing.
-// After damage it gives what comes before that, too. Nobody may write to the journal meanwhile.
+// ReadSegment calls entry for each entry in the segment at path, which must be in its WAL directory. It does not
+// modify any file. If it finds damage, it returns the statistics up to that point together with the error. No
+// process may write to the WAL during the call.
 func ReadSegment(path string, entry func(shard int, l *raft.Log)) (s Segment, err error) {
 	j := newWAL(Config{Dir: filepath.Dir(path)})
-	if err := j.loadVotes(); err != nil { // for the id
+	// The frame checksums depend on the WAL's ID, which is stored with the votes.
+	if err := j.loadVotes(); err != nil {
 		return s, err
 	}
 	content, err := os.ReadFile(path)
@@ -125,7 +134,7 @@ func ReadSegment(path string, entry func(shard int, l *raft.Log)) (s Segment, er
 	return s, nil
 }
 
-// entryVisitor tells the entries of a frame.
+// entryVisitor is a recordVisitor that decodes the entries of a frame and passes them to visit.
 type entryVisitor struct {
 	records []byte
 	visit   func(shard int, l *raft.Log)

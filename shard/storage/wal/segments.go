@@ -14,11 +14,12 @@ import (
 const (
 	segmentSuffix = ".log"
 
-	// sparseDivisor: if less than this part of a segment is live, it is copied to free the segment.
-	// This limits both wasted space (to four times the live data) and copying.
+	// sparseDivisor defines when a segment is sparse. If at most 1/sparseDivisor of a segment is live, its entries
+	// are copied so that the segment can be reused. This limits both the wasted space (to four times the live data)
+	// and the amount of copying.
 	sparseDivisor = 4
 
-	// maxSpareSegments is how many unused segments are kept; more are removed after a peak.
+	// maxSpareSegments is the number of unused segments that are kept for reuse. Further ones are deleted.
 	maxSpareSegments = 2
 )
 
@@ -26,19 +27,20 @@ func segmentPath(dir string, file uint32) string {
 	return filepath.Join(dir, fmt.Sprintf("%06d%s", file, segmentSuffix))
 }
 
-// parseSegmentName is the number in a segment's name.
+// parseSegmentName returns the file number in a segment's file name. It returns false for other files.
 func parseSegmentName(name string) (file uint32, ok bool) {
 	digits, ok := strings.CutSuffix(name, segmentSuffix)
 	n, err := strconv.ParseUint(digits, 10, 32)
 	return uint32(n), ok && err == nil
 }
 
+// segmentResult is the result of creating a segment in the background.
 type segmentResult struct {
 	*segment
 	err error
 }
 
-// createSegmentAsync creates a segment in the background.
+// createSegmentAsync starts to create a segment in the background. The result arrives on w.pendingSegment.
 func (w *writer) createSegmentAsync() {
 	j := w.wal
 	w.lastFile++
@@ -65,8 +67,8 @@ func (w *writer) openSegment(file uint32, create bool) (*segment, error) {
 	return &segment{segmentRange: segmentRange{file: file}, File: f, path: path}, nil
 }
 
-// rotate continues in another segment. Segments without live data are left out of its list, and can
-// be reused from the next rotation on.
+// rotate seals the active segment and switches to a spare one. The first frame of the new segment omits the
+// segments without live entries, which can be reused from the next rotation on.
 func (w *writer) rotate() error {
 	next, err := w.takeSpareSegment()
 	if err != nil {
@@ -74,7 +76,9 @@ func (w *writer) rotate() error {
 	}
 	w.active.end = w.position
 	frame, free := w.buildFirstFrame(next)
-	next.begin, next.end, next.usedBytes = w.position, 0, 0
+	next.begin = w.position
+	next.end = 0
+	next.usedBytes = 0
 	w.sealed = append(w.sealed, w.active)
 	w.active = next
 	if err := w.writeFrame(frame); err != nil {
@@ -89,6 +93,7 @@ func (w *writer) rotate() error {
 	return w.compactSparsestSegment()
 }
 
+// recycleSegments keeps the freed segments as spares, up to maxSpareSegments, and deletes the rest.
 func (w *writer) recycleSegments(free []*segment) error {
 	j := w.wal
 	for _, s := range free {
@@ -103,7 +108,8 @@ func (w *writer) recycleSegments(free []*segment) error {
 	return nil
 }
 
-// compactSparsestSegment copies the live entries of the segment with the least live data, if that is little.
+// compactSparsestSegment adds copies of the live entries of the sparsest segment to the next batch, if any segment
+// is sparse. That segment has no live entries once the batch is durable.
 func (w *writer) compactSparsestSegment() error {
 	j := w.wal
 	from, copies := w.sparsestSegment()
@@ -118,7 +124,7 @@ func (w *writer) compactSparsestSegment() error {
 	b := j.nextBatch
 	for _, c := range copies {
 		if !c.log.current.contains(c.index) || c.log.extents[c.index-c.log.current.first] != c.copiedFrom {
-			continue // deleted meanwhile
+			continue // The entry was deleted in the meantime.
 		}
 		c.offset = uint32(len(b.frame)) + entryPrefixLen
 		b.frame = appendEntry(b.frame, c.log.shard, c.entry)
@@ -128,8 +134,8 @@ func (w *writer) compactSparsestSegment() error {
 	return nil
 }
 
-// sparsestSegment returns the segment with the least live data, and its live entries; none if that is too
-// much to copy.
+// sparsestSegment returns the sealed segment with the least live data, and a batchEntry for each of its live
+// entries. It returns nil if no segment is sparse.
 func (w *writer) sparsestSegment() (from *segment, copies []batchEntry) {
 	j := w.wal
 	j.mu.Lock()
@@ -145,14 +151,20 @@ func (w *writer) sparsestSegment() (from *segment, copies []batchEntry) {
 	for _, l := range j.logs {
 		for i, p := range l.extents {
 			if p.file == from.file {
-				copies = append(copies, batchEntry{log: l, index: l.current.first + uint64(i), entry: new(raft.Log), copiedFrom: p, size: p.size})
+				copies = append(copies, batchEntry{
+					log:        l,
+					index:      l.current.first + uint64(i),
+					entry:      new(raft.Log),
+					copiedFrom: p,
+					size:       p.size,
+				})
 			}
 		}
 	}
 	return from, copies
 }
 
-// takeSpareSegment returns an unused segment.
+// takeSpareSegment returns an unused segment. If there is none, it waits until one has been created.
 func (w *writer) takeSpareSegment() (*segment, error) {
 	j := w.wal
 	if n := len(w.spare); n > 0 {
@@ -174,9 +186,9 @@ func (w *writer) takeSpareSegment() (*segment, error) {
 	return created.segment, nil
 }
 
-// buildFirstFrame is the first frame of the segment next. It also returns the segments left out of the
-// list. The previous newest segment stays until the next rotation, because the deletion of its
-// entries may not be on disk yet.
+// buildFirstFrame returns the first frame for the segment next. It also removes the segments without live entries
+// from w.sealed, and returns them. The previously active segment always stays live until the next rotation, because
+// the deletion of its entries may not be durable yet.
 func (w *writer) buildFirstFrame(next *segment) (frame []byte, free []*segment) {
 	j := w.wal
 	j.mu.Lock()

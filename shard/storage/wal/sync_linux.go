@@ -6,8 +6,9 @@ import (
 	"syscall"
 )
 
-// syncData syncs what was written, and not the times of the file: that takes half as long, since segments have their
-// size from the start. It blocks a thread. Syncs by Linux AIO don't, and were 2 to 4 % slower under load.
+// syncData makes the data of f durable with fdatasync, which skips the file's timestamps. That takes half as long
+// as fsync, because segments are preallocated. The call blocks a thread. Linux AIO avoids that, but measured 2 to 4
+// % slower under load.
 func syncData(f *os.File) error {
 	for {
 		if err := syscall.Fdatasync(int(f.Fd())); !errors.Is(err, syscall.EINTR) {

@@ -22,37 +22,38 @@ const (
 	votesFile = "votes.db"
 	idLen     = 16
 
-	// boltLockTimeout limits the wait for bolt's file lock. It is always free, because the data
+	// boltLockTimeout limits the wait for bolt's file lock. That lock should always be free, because the data
 	// directory is locked.
 	boltLockTimeout = time.Second
 
-	// voteHeaderLen: checksum 4, current term 8, term of the last vote 8, withheld 1; then the
-	// candidate.
+	// voteHeaderLen is the size of the fixed part of an encoded vote. Its fields and their sizes in bytes are:
+	// checksum 4, current term 8, term of the last vote 8, withheld 1. The candidate follows.
 	voteHeaderLen = 21
 )
 
-// idKey has the journal's id, which connects segments and votes.
+// idKey is the bolt key of the WAL's random ID, which ties the segments to the votes file.
 const idKey = "journal"
 
-// errNotFound is returned for a missing value. Raft compares its text.
+// errNotFound is returned for a missing value. Raft recognizes it by its text, so the text must not change.
 var errNotFound = errors.New("not found")
 
-// Raft's keys.
+// These are the keys that Raft uses in its StableStore.
 const (
 	keyCurrentTerm = "CurrentTerm"
 	keyVotedTerm   = "LastVoteTerm"
 	keyVotedFor    = "LastVoteCand"
 )
 
-// voteStore is the file with the votes of all replicas. It is replaced at the first vote after a
-// start, because opening an existing bolt file for writing reads all its pages, and ends the
-// process if any is damaged. Before that nothing is written: a node that refuses to start must not
-// change files.
+// voteStore is the bolt file that holds the votes of all replicas.
+//
+// The first write after a start replaces the file with a fresh copy. Opening an existing bolt file for writing
+// would read all its pages, and crash the process if any is damaged. Nothing is written before that, because a node
+// that fails to start must not modify any file.
 type voteStore struct {
 	dir           string
-	walID         []byte            // of the journal
-	initialValues map[string][]byte // values by key at the start
-	mu            sync.Mutex        // one write at a time, so that the deadline covers only the disk
+	walID         []byte
+	initialValues map[string][]byte // the values that were read at startup, by key
+	mu            sync.Mutex        // serializes writes, so that the write timeout measures only the disk
 	db            *raftboltdb.BoltStore
 }
 
@@ -61,14 +62,15 @@ func (s *voteStore) set(key, value []byte) (err error) {
 		if err := writeVotes(s.dir, s.initialValues); err != nil {
 			return err
 		}
-		if s.db, err = openBolt(s.dir, votesFile, bbolt.Options{}); err != nil {
+		s.db, err = openBolt(s.dir, votesFile, bbolt.Options{})
+		if err != nil {
 			return err
 		}
 	}
 	return s.db.Set(key, value)
 }
 
-// writeVotes creates or replaces the file.
+// writeVotes atomically creates or replaces the votes file in dir.
 func writeVotes(dir string, values map[string][]byte) error {
 	const tmp = votesFile + ".tmp"
 	if err := os.RemoveAll(filepath.Join(dir, tmp)); err != nil {
@@ -99,18 +101,19 @@ func (s *voteStore) close() error {
 	return guardPanic(s.db.Close)
 }
 
-// Votes is a replica's raft.StableStore: its term and its vote. The vote is one value on disk,
-// although Raft sets it in two steps: after a crash between two writes a replica could vote twice
-// in a term (hashicorp/raft issue 661). Failures end the node, as with a Log.
+// Votes stores a replica's term and vote, and implements raft.StableStore. Raft sets a vote in two steps, but Votes
+// writes it as one value. With two writes, a crash between them could let a replica vote twice in one term
+// (hashicorp/raft issue 661). A failed write stops the node, as it does for a Log.
 type Votes struct {
 	wal *Journal
 	key string
 
 	mu           sync.Mutex
 	vote         vote
-	nextVoteTerm uint64 // term of the next vote
+	nextVoteTerm uint64 // set by the first step of a vote, and written by the second
 }
 
+// vote is the persistent election state of a replica.
 type vote struct {
 	term, votedTerm uint64
 	votedFor        []byte
@@ -143,12 +146,14 @@ func decodeVote(b []byte) (v vote, err error) {
 func voteKey(shard int) string { return fmt.Sprintf("vote-%04d", shard) }
 
 func openBolt(dir, name string, opts bbolt.Options) (*raftboltdb.BoltStore, error) {
-	opts.Timeout, opts.NoFreelistSync, opts.FreelistType = boltLockTimeout, true, bbolt.FreelistMapType
+	opts.Timeout = boltLockTimeout
+	opts.NoFreelistSync = true
+	opts.FreelistType = bbolt.FreelistMapType
 	return raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, name), NoSync: opts.NoSync, BoltOptions: &opts})
 }
 
-// createVotes creates the file and the journal's id. Every replica gets a value, so that a missing
-// one is damage.
+// createVotes creates the votes file with a new WAL ID, and returns that ID. It stores a value for every replica,
+// so that a missing value can be recognized as damage.
 func createVotes(cfg Config) (id []byte, err error) {
 	id = make([]byte, idLen)
 	rand.Read(id) // never fails
@@ -159,7 +164,7 @@ func createVotes(cfg Config) (id []byte, err error) {
 	return id, writeVotes(cfg.Dir, values)
 }
 
-// loadVotes reads the id and the votes.
+// loadVotes reads the WAL's ID and the votes of all replicas.
 func (j *Journal) loadVotes() error {
 	path := filepath.Join(j.cfg.Dir, votesFile)
 	err := guardPanic(func() error {
@@ -168,7 +173,8 @@ func (j *Journal) loadVotes() error {
 			return err
 		}
 		defer func() { _ = db.Close() }() // opened for reading
-		if j.votes.walID, err = db.Get([]byte(idKey)); err != nil {
+		j.votes.walID, err = db.Get([]byte(idKey))
+		if err != nil {
 			return fmt.Errorf("write-ahead log ID: %w", err)
 		}
 		j.votes.initialValues = map[string][]byte{idKey: j.votes.walID}
@@ -191,10 +197,10 @@ func (j *Journal) loadVotes() error {
 	return err
 }
 
-// Votes are the term and vote of the log's replica.
+// Votes returns the store for the term and vote of the log's replica.
 func (l *Log) Votes() *Votes { return l.votes }
 
-// persist writes a vote and returns when it is on disk.
+// persist durably writes the vote to, and makes it the current one. The caller must hold v.mu.
 func (v *Votes) persist(to vote) {
 	err := func() error {
 		s := &v.wal.votes
@@ -220,7 +226,8 @@ func (v *Votes) Set(key, value []byte) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	to := v.vote
-	to.votedTerm, to.votedFor = v.nextVoteTerm, bytes.Clone(value)
+	to.votedTerm = v.nextVoteTerm
+	to.votedFor = bytes.Clone(value)
 	v.persist(to)
 	return nil
 }
@@ -268,15 +275,15 @@ func (v *Votes) GetUint64(key []byte) (value uint64, err error) {
 	return value, nil
 }
 
-// Withheld reports whether the replica must not vote. It has lost its votes, and is being rebuilt
-// from the others.
+// Withheld reports whether the replica must not vote, because it has lost its record of past votes and is being
+// rebuilt from the other replicas.
 func (v *Votes) Withheld() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.vote.withheld
 }
 
-// Withhold durably sets whether the replica must not vote.
+// SetWithheld durably sets the value that Withheld returns.
 func (v *Votes) Withhold(withheld bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -14,30 +14,30 @@ import (
 	"stockade/internal/platform"
 )
 
-// Config configures a journal.
+// Config configures a WAL.
 type Config struct {
 	Dir    string
 	Shards int // number of logs, which are numbered from 0
-	// Rebuild: the replicas had a log before. If the journal must be created now, their votes are
-	// lost, and they may not vote until they are rebuilt; see Votes.
+	// Rebuild is true if the replicas have had a log before. If the WAL has to be created now, their votes are
+	// lost, so they must not vote until they are rebuilt. See Votes.Withheld.
 	Rebuild     bool
 	SegmentSize int
-	Recent      int           // how many of the newest entries of each log are kept in memory
-	Deadline    time.Duration // for one write, after which the node ends
-	Files       Files         // nil: OS
-	// Fatal is called once, after a write failed or took too long, or damage was read. It must end
-	// the process and not block.
+	Recent      int           // number of each log's newest entries to keep in memory
+	Deadline    time.Duration // The node stops if one write takes longer.
+	Files       Files         // defaults to OS
+	// Fatal is called once, when a write fails or times out, or when a read finds damage. It must end the process,
+	// and must not block.
 	Fatal func(error)
-	// Wrote receives the duration of each write, and of the sync in it. Optional.
-	Wrote func(all, sync time.Duration)
+	// OnWrite is called after each write with its total duration and the duration of its fsync. It may be nil.
+	Wrote func(total, fsync time.Duration)
 }
 
-// Journal is the log and the votes of a node. All methods are safe for concurrent use.
+// WAL stores the Raft logs and votes of all replicas of a node. All methods are safe for concurrent use.
 //
-// Goroutines until Close: one writes, one watches the deadline, and another one creates a new
-// segment when needed.
+// Until Close, one goroutine writes and one watches for write timeouts. A third creates a segment when one is
+// needed.
 type Journal struct {
-	health    // with the configuration
+	health    // also holds the Config
 	votes     voteStore
 	logs      []*Log
 	closed    chan struct{}
@@ -45,53 +45,54 @@ type Journal struct {
 	done      sync.WaitGroup
 	writer    *writer
 
-	// mu guards the logs and the following fields. It is never held during a read, write or sync.
+	// mu guards the logs and the following fields. It is never held during a read, a write or an fsync.
 	mu        sync.Mutex
 	nextBatch *batch
-	segments  map[uint32]*segment // by file; removed ones stay for concurrent readers
+	segments  map[uint32]*segment // by file number; removed ones stay for concurrent readers
 }
 
-// writer writes the frames. Its own fields are used by its goroutine only, and before that by load.
+// writer writes the frames. After load has initialized its fields, only its own goroutine uses them.
 type writer struct {
 	wal   *Journal
-	wake  chan struct{} // the next frame is not empty
-	ended chan struct{} // closed when the writer has ended
+	wake  chan struct{} // signals that the next batch is not empty
+	ended chan struct{} // closed when run has returned
 
-	position       uint64
-	active         *segment
-	sealed         []*segment // the other live ones, oldest first
-	spare          []*segment
-	pendingSegment chan segmentResult // receives a segment being created; nil if there is none
-	lastFile       uint32
+	position       uint64             // WAL position of the next frame
+	active         *segment           // the segment to which frames are appended
+	sealed         []*segment         // the other live segments, oldest first
+	spare          []*segment         // unused segments that can be reused
+	pendingSegment chan segmentResult // delivers the segment that is being created; nil if there is none
+	lastFile       uint32             // highest file number so far
 }
 
-// segment is a file.
+// segment is an open segment file.
 type segment struct {
 	segmentRange
 	File
 	path      string
-	usedBytes int64 // bytes written
-	liveBytes int64 // bytes of live entries; guarded by Journal.mu
+	usedBytes int64 // total size of the frames written
+	liveBytes int64 // total size of the live entries; guarded by WAL.mu
 }
 
-// batch is the content of the next frame. Journal.mu guards its fields until the writer takes it.
+// batch collects the content of the next frame. WAL.mu guards its fields until the writer takes the batch.
 type batch struct {
 	frame      []byte
 	entries    []batchEntry
 	bounds     []boundsChange
-	freedBytes map[uint32]int64 // bytes by file that no replica's log needs once the frame is on disk
-	done       chan struct{}    // closed once the frame is on disk
+	freedBytes map[uint32]int64 // by file, the bytes that stop being live once the frame is durable
+	done       chan struct{}    // closed once the frame is durable
 }
 
-// batchEntry is an entry in a batch.
+// batchEntry describes a log entry in a batch. Its offset is relative to the start of the frame.
 type batchEntry struct {
 	log          *Log
 	index        uint64
-	entry        *raft.Log  // nil for an old entry that is moved, so that its segment can be used again
-	copiedFrom   diskExtent // of a copy: place of the original
+	entry        *raft.Log  // nil if the entry is being copied out of a sparse segment
+	copiedFrom   diskExtent // location of the original, if the entry is being copied
 	offset, size uint32
 }
 
+// boundsChange records the bounds that a log will have on disk once the batch is durable.
 type boundsChange struct {
 	log *Log
 	bounds
@@ -103,14 +104,15 @@ func newBatch() *batch {
 
 func (b *batch) isEmpty() bool { return len(b.frame) == frameHeaderLen }
 
-// maxReusedFrameSize is the largest frame buffer that is reused: more than entries need at full load.
+// maxReusedFrameSize is the capacity of the largest frame buffer that is reused. It is more than a frame needs at
+// full load.
 const maxReusedFrameSize = 4 << 20
 
 // errClosed is returned by writes after Close.
 var errClosed = errors.New("the write-ahead log is closed")
 
-// Open opens the journal in a directory, or creates one if the directory does not exist. It
-// verifies all content. If that fails with a *DamageError, nothing was changed.
+// Open opens the WAL in cfg.Dir, or creates one if the directory does not exist. It verifies the whole content. If
+// it returns a *DamageError, it has not modified any file.
 func Open(cfg Config) (*Journal, error) {
 	if cfg.Files == nil {
 		cfg.Files = OS{}
@@ -148,8 +150,8 @@ func newWAL(cfg Config) *Journal {
 	return j
 }
 
-// create makes an empty journal in a temporary directory and renames it, so that a crash leaves all
-// of it or nothing.
+// create builds an empty WAL in a temporary directory and renames that directory, so that the creation is atomic
+// even across a crash.
 func create(cfg Config) error {
 	tmpCfg := cfg
 	tmpCfg.Dir += ".tmp"
@@ -185,11 +187,11 @@ func create(cfg Config) error {
 	return platform.SyncDir(filepath.Dir(cfg.Dir))
 }
 
-// Log is the log of a shard's replica.
+// Log returns the log of a shard's replica.
 func (j *Journal) Log(shard int) *Log { return j.logs[shard] }
 
-// Close writes what was appended and closes the files. There must be no more writes. After a
-// failure it does not wait, because a write may hang.
+// Close writes the pending entries and closes the files. The caller must not write afterwards. If the WAL has
+// failed, Close does not wait, because a write may be hung.
 func (j *Journal) Close() (err error) {
 	j.closeOnce.Do(func() {
 		close(j.closed)
@@ -200,7 +202,7 @@ func (j *Journal) Close() (err error) {
 		}
 		go func() {
 			j.done.Wait()
-			_ = j.writer.closeFiles() // the failure matters more
+			_ = j.writer.closeFiles() // The earlier failure is the error that matters.
 		}()
 	})
 	return err
@@ -214,10 +216,13 @@ func (w *writer) closeFiles() error {
 			errs = append(errs, s.Close())
 		}
 	}
-	w.sealed, w.spare, w.active = nil, nil, nil
+	w.sealed = nil
+	w.spare = nil
+	w.active = nil
 	return errors.Join(errs...)
 }
 
+// run writes batches until the WAL is closed or a write fails.
 func (w *writer) run() {
 	j := w.wal
 	defer close(w.ended)
@@ -226,7 +231,7 @@ func (w *writer) run() {
 		select {
 		case <-w.wake:
 		case <-j.closed:
-			closing = true // stop after one more write
+			closing = true // Write the remaining batches, then stop.
 		}
 		for b := w.swapBatch(spare); b != nil; b = w.swapBatch(spare) {
 			if err := w.write(b); err != nil {
@@ -249,7 +254,8 @@ func (j *Journal) wakeWriter() {
 	}
 }
 
-// swapBatch returns the batch to write, if it has anything, and replaces it by spare.
+// swapBatch returns the next batch to write, and resets spare to collect further appends. It returns nil if there
+// is nothing to write.
 func (w *writer) swapBatch(spare *batch) *batch {
 	j := w.wal
 	j.mu.Lock()
@@ -263,12 +269,18 @@ func (w *writer) swapBatch(spare *batch) *batch {
 	}
 	clear(spare.entries)
 	clear(spare.freedBytes)
-	*spare = batch{frame: newFrame(spare.frame), entries: spare.entries[:0], bounds: spare.bounds[:0], freedBytes: spare.freedBytes, done: make(chan struct{})}
+	*spare = batch{
+		frame:      newFrame(spare.frame),
+		entries:    spare.entries[:0],
+		bounds:     spare.bounds[:0],
+		freedBytes: spare.freedBytes,
+		done:       make(chan struct{}),
+	}
 	j.nextBatch = spare
 	return b
 }
 
-// write makes a batch durable and wakes its callers. The deadline includes the time for a new
+// write makes a batch durable and wakes its callers. The write timeout includes the time to switch to a new
 // segment.
 func (w *writer) write(b *batch) error {
 	j := w.wal
@@ -288,7 +300,7 @@ func (w *writer) write(b *batch) error {
 	return nil
 }
 
-// writeFrame appends a frame to the newest segment.
+// writeFrame appends a frame to the active segment and fsyncs it.
 func (w *writer) writeFrame(frame []byte) error {
 	j := w.wal
 	frame = sealFrame(frame, j.votes.walID, w.position)
@@ -307,7 +319,8 @@ func (w *writer) writeFrame(frame []byte) error {
 	return nil
 }
 
-// publish makes the entries readable from disk.
+// publish records where the batch's entries are on disk, and updates the live sizes of the segments and the durable
+// bounds of the logs. The batch was written at offset at of the active segment.
 func (w *writer) publish(b *batch, at int64) {
 	j := w.wal
 	j.mu.Lock()

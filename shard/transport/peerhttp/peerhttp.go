@@ -1,11 +1,11 @@
-// Package peerhttp carries what nodes seldom ask of each other: HTTP requests whose bodies are JSON, as are
-// the answers. Frequent requests use package peernet.
+// Package peerhttp carries infrequent requests between nodes over HTTP, with JSON bodies in both directions.
+// Frequent requests use package peernet.
 //
-// Connections begin with Magic, which the client sends and whoever accepts them takes off. So no web page can
-// have a browser ask a node for anything.
+// The client starts each connection with Magic, and the peer port strips it. A web page therefore cannot make a
+// browser send a request to a node.
 //
-// The documents are Go types of the packages that ask. Fields that are zero are left out, and unknown ones
-// are ignored, so that nodes of two versions understand each other. Whoever gets a document checks its
+// The calling packages define the JSON documents as Go types. Zero fields are omitted and unknown fields are
+// ignored, so that nodes of different releases can work together. The receiver of a document must validate its
 // values.
 package peerhttp
 
@@ -24,54 +24,60 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Magic opens every connection. Neither HTTP nor TLS begins like this.
+// Magic is the first bytes of every connection. It differs from the first bytes of HTTP and TLS.
 const Magic = "STKR"
 
 const (
-	// maxRequestSize limits a request. The longest asks for 1,000 SKUs.
+	// maxRequestSize limits the body of a request, in bytes. The largest request names 1,000 SKUs.
 	maxRequestSize = 128 << 10
-	// maxDocumentSize limits a document of an answer. Only the messages in transit in reports can grow;
-	// everything else has less than 8 MiB.
+	// maxDocumentSize limits one JSON document in a response, in bytes. Only the in-transit messages in bucket
+	// reports can grow without a bound. All other content is smaller than 8 MiB.
 	maxDocumentSize = 16 << 20
-	// maxErrorSize limits the text of an error, maxHeaderSize what comes before a body.
-	maxErrorSize, maxHeaderSize = 4 << 10, 4 << 10
+	// maxErrorSize limits the text of an error response, in bytes.
+	maxErrorSize = 4 << 10
+	// maxHeaderSize limits the HTTP headers of a request or response, in bytes.
+	maxHeaderSize = 4 << 10
 
 	// readTimeout is how long a request may take to arrive.
 	readTimeout = 10 * time.Second
-	// writeTimeout is how long the sender of a request may read nothing of a document: longer than a router
-	// waits for its own reader of events.
+	// writeTimeout is how long the server waits for the client to read one document. It is longer than a router
+	// waits for its own client when it streams events.
 	writeTimeout = 90 * time.Second
 	// dialTimeout limits one attempt to connect.
 	dialTimeout = 5 * time.Second
-	// idleTimeout is how long an unused connection is kept. The server keeps it longer, so that no request
-	// meets its end.
+	// idleTimeout is how long the client keeps an idle connection. The server keeps it twice as long, so that it
+	// never closes a connection that the client is about to use.
 	idleTimeout = 30 * time.Second
-	// maxIdleConns is how many are kept: as many requests as a node usually sends another one at once.
+	// maxIdleConns limits the idle connections to one node. It matches the usual number of concurrent requests
+	// between two nodes.
 	maxIdleConns = 64
 )
 
-// timeoutHeader has the time that is left for a request.
+// timeoutHeader is the HTTP header that carries the time remaining until the request's deadline.
 const timeoutHeader = "Stockade-Timeout"
 
-// omitZeroFields leaves out what is zero.
 var omitZeroFields = json.OmitZeroStructFields(true)
 
-// Encode writes a document.
+// Encode marshals v to JSON, and omits struct fields that are zero.
 func Encode(v any) ([]byte, error) { return json.Marshal(v, omitZeroFields) }
 
-// Decode reads a document.
+// Decode unmarshals JSON into v, and ignores unknown fields.
 func Decode(b []byte, v any) error { return json.Unmarshal(b, v) }
 
-// NewServer makes a server for the requests of nodes. Its connections end with Close.
+// NewServer returns an HTTP server for the requests of other nodes. Its Close method closes its connections.
 func NewServer(h http.Handler, log *slog.Logger) *http.Server {
 	return &http.Server{
-		Handler: h, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: 2 * idleTimeout, MaxHeaderBytes: maxHeaderSize,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
+		Handler:        h,
+		ReadTimeout:    readTimeout,
+		WriteTimeout:   writeTimeout,
+		IdleTimeout:    2 * idleTimeout,
+		MaxHeaderBytes: maxHeaderSize,
+		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 	}
 }
 
-// Handle has answer serve the requests at a path. Its context ends when the sender leaves or gives up; its
-// error is sent as text.
+// Handle registers handler for the requests at path. The handler's context ends when the client disconnects or its
+// deadline passes. An error from the handler is sent as text.
 func Handle[Q, A any](mux *http.ServeMux, path string, handler func(context.Context, Q) (A, error)) {
 	HandleEach(mux, path, func(ctx context.Context, q Q, send func(A) error) error {
 		a, err := handler(ctx, q)
@@ -82,12 +88,13 @@ func Handle[Q, A any](mux *http.ServeMux, path string, handler func(context.Cont
 	})
 }
 
-// HandleEach is Handle for answers of several documents, which need not fit into memory together. send fails
-// when the sender of the request has left, or reads nothing.
+// HandleStreaming is like Handle for a response of several documents, which need not fit into memory together. The
+// send function fails if the client has disconnected or stops reading.
 func HandleEach[Q, A any](mux *http.ServeMux, path string, handler func(ctx context.Context, q Q, send func(A) error) error) {
 	mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 		var q Q
-		// All of it first: what it becomes may be much longer, and must not wait for a slow sender.
+		// Read the whole body before decoding. The decoded value can be much larger, and must not stay in memory
+		// while a slow client sends the rest.
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxRequestSize))
 		if err == nil {
 			err = Decode(body, &q)
@@ -97,7 +104,8 @@ func HandleEach[Q, A any](mux *http.ServeMux, path string, handler func(ctx cont
 			return
 		}
 		connection := http.NewResponseController(w)
-		_ = connection.SetReadDeadline(time.Time{}) // the request is here, and its sender may wait
+		// The request has arrived, and the handler may take longer than readTimeout.
+		_ = connection.SetReadDeadline(time.Time{})
 		ctx := r.Context()
 		if timeout, err := time.ParseDuration(r.Header.Get(timeoutHeader)); err == nil {
 			var cancel context.CancelFunc
@@ -117,27 +125,30 @@ func HandleEach[Q, A any](mux *http.ServeMux, path string, handler func(ctx cont
 		})
 		switch {
 		case err != nil && begun:
-			panic(http.ErrAbortHandler) // breaks the connection: the answer must not look complete
+			panic(http.ErrAbortHandler) // Break the connection, so that the response does not look complete.
 		case err != nil:
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
 	})
 }
 
-// NewClient makes a client of one node, to which dial connects. It sends nothing twice. After its last
-// request CloseIdleConnections must be called.
+// NewClient returns an HTTP transport for the single node to which dial connects. The transport never sends a
+// request twice. The caller must call CloseIdleConnections after the last request.
 func NewClient(dial func(context.Context) (net.Conn, error)) *http.Transport {
 	return &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(ctx, dialTimeout) // ctx does not end with the request
+			ctx, cancel := context.WithTimeout(ctx, dialTimeout) // The transport's ctx does not end with the request.
 			defer cancel()
 			return dialWithMagic(ctx, dial)
 		},
-		MaxIdleConnsPerHost: maxIdleConns, IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: maxHeaderSize, DisableCompression: true,
+		MaxIdleConnsPerHost:    maxIdleConns,
+		IdleConnTimeout:        idleTimeout,
+		MaxResponseHeaderBytes: maxHeaderSize,
+		DisableCompression:     true,
 	}
 }
 
-// dialWithMagic dials, and sends the magic.
+// dialWithMagic opens a connection and sends Magic.
 func dialWithMagic(ctx context.Context, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
 	c, err := dial(ctx)
 	if err != nil {
@@ -151,7 +162,7 @@ func dialWithMagic(ctx context.Context, dial func(context.Context) (net.Conn, er
 	return c, c.SetWriteDeadline(time.Time{})
 }
 
-// Call sends a request, and returns the answer.
+// Call sends a request to path and returns the decoded response.
 func Call[A any](ctx context.Context, c *http.Transport, path string, request any) (a A, err error) {
 	err = CallEach(ctx, c, path, request, func(document A) error {
 		a = document
@@ -160,7 +171,8 @@ func Call[A any](ctx context.Context, c *http.Transport, path string, request an
 	return a, err
 }
 
-// CallEach is Call for answers of several documents. An error of take ends it.
+// CallStreaming is like Call for a response of several documents, and calls consume for each. If consume returns an
+// error, CallStreaming stops and returns it.
 func CallEach[A any](ctx context.Context, c *http.Transport, path string, request any, consume func(A) error) error {
 	response, err := post(ctx, c, path, request)
 	if err != nil {
@@ -188,7 +200,7 @@ func CallEach[A any](ctx context.Context, c *http.Transport, path string, reques
 	}
 }
 
-// post sends a request.
+// post sends request as JSON, with the deadline of ctx in timeoutHeader.
 func post(ctx context.Context, c *http.Transport, path string, request any) (*http.Response, error) {
 	body, err := Encode(request)
 	if err != nil {

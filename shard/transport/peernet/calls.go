@@ -2,22 +2,24 @@ package peernet
 
 import "errors"
 
-// Caller receives the answer to a request. Answered is called exactly once, on any goroutine, and
-// must not block. The answer is valid during the call only. An error means that there is no answer:
-// the request was refused, was not sent (ErrUnsent), or the node may have received it.
+// ResponseHandler receives the response to a request. HandleResponse is called exactly once, on any goroutine, and
+// must not block. The body is valid only during the call.
+//
+// An error means that there is no response. If the error wraps ErrUnsent, the request was not sent. Otherwise the
+// node rejected the request or may have received it.
 type Caller interface {
-	Answered(answer []byte, err error)
+	Answered(body []byte, err error)
 }
 
 var (
 	// ErrUnsent is wrapped by errors of requests that were not sent.
 	ErrUnsent = errors.New("nothing was sent")
-	// ErrTimeout is the error of a request that was not answered in time.
+	// ErrTimeout is the error of a request that received no response before its deadline.
 	ErrTimeout = errors.New("timed out waiting for the node")
 )
 
-// pendingCall is a request without an answer so far.
+// pendingCall is a request that is awaiting its response.
 type pendingCall struct {
 	handler  Caller
-	writeSeq uint64 // number of the write that sends it
+	writeSeq uint64 // sequence number of the write that sends the request
 }

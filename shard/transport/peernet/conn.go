@@ -15,11 +15,12 @@ import (
 )
 
 const (
-	// livenessInterval is how often connections are checked; a silent node is pinged.
+	// livenessInterval is how often each connection is checked. A peer that has sent nothing since the last check
+	// is pinged.
 	livenessInterval = 250 * time.Millisecond
 
-	// idleTimeout is how long a node may be silent before its connection is closed: about an
-	// election timeout. Even busy machines rarely need so long.
+	// idleTimeout is how long a peer may send nothing before its connection is closed. It is about one election
+	// timeout. Even a busy machine rarely takes that long to respond to a ping.
 	idleTimeout = 1500 * time.Millisecond
 )
 
@@ -30,48 +31,56 @@ var (
 	errPeerNotReading = errors.New("the node is not reading from the connection")
 )
 
-// Conn is a connection on which both sides send requests. All methods are safe for concurrent use.
-// Its two goroutines, receive and send, end with it; receive blocks only on the network.
+// Conn is a connection on which both sides send requests. All methods are safe for concurrent use. Its two
+// goroutines, readLoop and writeLoop, end when it closes. The read loop blocks only on the network.
 type Conn struct {
 	nc              net.Conn
-	peer            string // name of the other node; empty if it is none
-	processID       uint16 // on the other side, see twin.go; 0: unknown
-	dialled         bool   // by this side
+	peer            string // name of the remote node; empty if the peer is not a node
+	processID       uint16 // of the peer (see duplicate_node.go); 0 if unknown
+	dialled         bool   // This side opened the connection.
 	handlers        *handlerTable
-	wake            chan struct{}   // signals data to send, or the end of the connection
-	ctx             context.Context // see Life
+	wake            chan struct{}   // signals that frames are queued or the connection has closed
+	ctx             context.Context // canceled when the connection closes
 	cancel          context.CancelFunc
-	receivedData    atomic.Bool  // data has arrived since the last check
-	pendingRequests atomic.Int64 // unanswered requests of the other side
+	receivedData    atomic.Bool  // A message has arrived since the last liveness check.
+	pendingRequests atomic.Int64 // the peer's requests that await a response
 
 	mu         sync.Mutex // guards the following fields
 	queue      writeQueue
 	calls      *deadlines.Set[pendingCall]
-	lastCallID uint64 // the number of the newest call
+	lastCallID uint64
 	idleTime   time.Duration
 	closed     closeInfo
 }
 
-// closeInfo is why and when a connection was closed. It is zero while it is open.
+// closeInfo records why and when a connection was closed. It is zero while the connection is open.
 type closeInfo struct {
 	err error
 	at  time.Time
 }
 
 func newConn(nc net.Conn, peer string, dialled bool, h *handlerTable) *Conn {
-	c := &Conn{nc: nc, peer: peer, dialled: dialled, handlers: h, wake: make(chan struct{}, 1), queue: writeQueue{writeSeq: 1}}
+	c := &Conn{
+		nc:       nc,
+		peer:     peer,
+		dialled:  dialled,
+		handlers: h,
+		wake:     make(chan struct{}, 1),
+		queue:    writeQueue{writeSeq: 1},
+	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.calls = deadlines.New[pendingCall](c.expireCalls)
 	return c
 }
 
-// Peer is the name of the node on the other side.
+// Peer returns the name of the remote node. It returns an empty string if the peer is not a node.
 func (c *Conn) Peer() string { return c.peer }
 
-// Open is the number of unanswered requests of the other side, including the one being handled.
+// PendingRequests returns the number of the peer's requests that await a response, including the one being handled.
 func (c *Conn) Open() int { return int(c.pendingRequests.Load()) }
 
-// closeWithError closes the connection and ends all calls.
+// closeWithError closes the connection and fails all pending calls with err. For a call that was still queued, the
+// error also wraps ErrUnsent.
 func (c *Conn) closeWithError(err error) {
 	c.mu.Lock()
 	if c.closed.err != nil {
@@ -81,14 +90,14 @@ func (c *Conn) closeWithError(err error) {
 	c.closed = closeInfo{err, time.Now()}
 	pending := c.calls.Clear()
 	c.queue.discard()
-	batch := c.queue.writeSeq
+	nextWriteSeq := c.queue.writeSeq
 	c.mu.Unlock()
 	c.cancel()
 	_ = c.nc.Close()
 	signal(c.wake)
 	unsent := fmt.Errorf("%w: %w", ErrUnsent, err)
 	for _, k := range pending {
-		if k.writeSeq == batch {
+		if k.writeSeq == nextWriteSeq {
 			k.handler.Answered(nil, unsent)
 		} else {
 			k.handler.Answered(nil, err)
@@ -96,7 +105,7 @@ func (c *Conn) closeWithError(err error) {
 	}
 }
 
-// signal wakes the reader of wake, now or when it next reads.
+// signal wakes the goroutine that receives from wake, now or at its next receive. It does not block.
 func signal(wake chan struct{}) {
 	select {
 	case wake <- struct{}{}:
@@ -104,7 +113,8 @@ func signal(wake chan struct{}) {
 	}
 }
 
-// Call sends a request and sets its number. The request may wait for others, but at most for delay.
+// Call sends a request, and passes the response or an error to handler. Call assigns h.Call. The request may be
+// held back for up to delay, so that it shares a write with other messages.
 func (c *Conn) Call(h Header, m Message, deadline time.Time, delay time.Duration, handler Caller) {
 	c.mu.Lock()
 	if err := c.closed.err; err != nil {
@@ -131,19 +141,19 @@ func (c *Conn) Call(h Header, m Message, deadline time.Time, delay time.Duration
 	}
 }
 
-// Answer answers a request.
+// Respond sends the response to the request with the given call ID.
 func (c *Conn) Answer(id uint64, m Message) {
 	c.pendingRequests.Add(-1)
 	c.enqueue(Header{Kind: KindAnswer, Call: id}, m)
 }
 
-// Refuse answers a request with an error.
+// Reject responds with an error to the request with the given call ID.
 func (c *Conn) Refuse(id uint64, reason error) {
 	c.pendingRequests.Add(-1)
 	c.enqueue(Header{Kind: KindRefusal, Call: id}, Text(reason.Error()))
 }
 
-// enqueue sends a message without a delay.
+// enqueue queues a message for immediate sending.
 func (c *Conn) enqueue(h Header, m Message) {
 	var frame []byte
 	if m.Size() > maxBodyLen {
@@ -162,7 +172,7 @@ func (c *Conn) enqueue(h Header, m Message) {
 	c.wakeWriter(full)
 }
 
-// wakeWriter wakes the sender, or ends the connection if full.
+// wakeWriter wakes the write loop. If the write queue is full, it closes the connection first.
 func (c *Conn) wakeWriter(full bool) {
 	if full {
 		c.closeWithError(errPeerNotReading)
@@ -197,14 +207,16 @@ func (c *Conn) writeLoop() {
 				c.closeWithError(err)
 				return
 			}
-			if spare = b[:0]; cap(b) > maxReusedBufferSize {
+			spare = b[:0]
+			if cap(b) > maxReusedBufferSize {
 				spare = nil
 			}
 		}
 	}
 }
 
-// nextWrite returns the data for the next write, and keeps spare for the one after it.
+// nextWrite returns the data for the next write, and gives spare to the queue as its new buffer. It returns an
+// error if the connection is closed.
 func (c *Conn) nextWrite(spare []byte) ([]byte, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -214,15 +226,16 @@ func (c *Conn) nextWrite(spare []byte) ([]byte, error) {
 	return c.queue.next(spare), nil
 }
 
-// Request is a request of the other side. Its handler must answer or refuse it.
+// Request is a request from the peer. Its handler must call Respond or Reject on From.
 type Request struct {
 	Header
 	From     *Conn
-	Body     []byte // valid until the handler returns; see Keep
+	Body     []byte // valid until the handler returns; see RetainBody
 	ownsBody bool
 }
 
-// Keep returns the body for use after the handler has returned.
+// RetainBody returns the body in a form that stays valid after the handler has returned. It copies the body if
+// necessary.
 func (r *Request) Keep() []byte {
 	if r.ownsBody {
 		return r.Body
@@ -230,10 +243,10 @@ func (r *Request) Keep() []byte {
 	return bytes.Clone(r.Body)
 }
 
-// handlerTable process requests by kind. An error from one ends the connection.
+// handlerTable holds the request handler for each frame kind. An error from a handler closes the connection.
 type handlerTable [kindEnd]func(Request) error
 
-// readLoop dispatches messages until the connection ends.
+// readLoop reads and dispatches messages until the connection is closed.
 func (c *Conn) readLoop() {
 	frames := NewReader(c.nc)
 	for {
@@ -270,7 +283,7 @@ func (c *Conn) dispatch(h Header, body []byte, owned bool) error {
 	return nil
 }
 
-// completeCall ends a call. It ignores late and repeated answers.
+// completeCall passes a response or an error to the call's handler. It ignores late and duplicate responses.
 func (c *Conn) completeCall(id uint64, body []byte, err error) {
 	c.mu.Lock()
 	k, ok := c.calls.Take(id)
@@ -280,7 +293,7 @@ func (c *Conn) completeCall(id uint64, body []byte, err error) {
 	}
 }
 
-// expireCalls ends overdue calls.
+// expireCalls fails the calls whose deadline has passed with ErrTimeout.
 func (c *Conn) expireCalls() {
 	c.mu.Lock()
 	overdue := c.calls.Due(time.Now())
@@ -290,7 +303,8 @@ func (c *Conn) expireCalls() {
 	}
 }
 
-// checkLiveness expires calls, and pings or gives up a silent node. It runs every livenessInterval.
+// checkLiveness pings a peer that has been idle, and closes the connection after idleTimeout. It runs every
+// livenessInterval.
 func (c *Conn) checkLiveness() {
 	c.mu.Lock()
 	if c.receivedData.Swap(false) {
@@ -298,30 +312,30 @@ func (c *Conn) checkLiveness() {
 	} else {
 		c.idleTime += livenessInterval
 	}
-	quiet := c.idleTime
+	idle := c.idleTime
 	c.mu.Unlock()
 	switch {
-	case quiet >= idleTimeout:
+	case idle >= idleTimeout:
 		c.closeWithError(errUnresponsive)
-	case quiet > 0:
+	case idle > 0:
 		c.enqueue(Header{Kind: kindPing}, Text(""))
 	}
 }
 
-// Life is a context that ends with the connection.
+// Context returns a context that is canceled when the connection closes.
 func (c *Conn) Life() context.Context { return c.ctx }
 
-// Ended reports whether the connection is closed.
+// IsClosed reports whether the connection is closed.
 func (c *Conn) Ended() bool { return c.closeErr() != nil }
 
-// closeErr is the error that closed the connection; nil while it is open.
+// closeErr returns the error that closed the connection, or nil while it is open.
 func (c *Conn) closeErr() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.closed.err
 }
 
-// closedAt is when the connection was closed; zero while it is open.
+// closedAt returns when the connection was closed, or the zero time while it is open.
 func (c *Conn) closedAt() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()

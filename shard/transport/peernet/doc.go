@@ -3,29 +3,29 @@
 //
 // # Dialing
 //
-// A node dials another one when it has a request for it, unless the other has dialed already. If
-// both dial at once, there are two connections, and both nodes use the one dialed by the smaller
-// name. So nodes need not coordinate, and one that can only be reached in one direction still takes
-// part. A process that is not a node dials without a name, and gets no requests.
+// A node dials another node when it has a request for it, unless the other node has already dialed. If both dial at
+// the same time, there are two connections, and both nodes use the one dialed by the node with the smaller name.
+// Nodes therefore need no coordination, and a node that can be reached in only one direction can still participate.
+// A process that is not a node dials without a name, and receives no requests.
 //
 // # Frames
 //
-// After the greeting (see greeting) each side sends frames: a header of 16 bytes, and a body.
-// Numbers are little-endian.
+// After the handshake (see handshake.go), each side sends frames. A frame consists of a 16-byte header and a body.
+// Numbers in the header are little-endian.
 //
-//	length  4 bytes  of the body, at most maxBodyLen
+//	length  4 bytes  of the body, at most maxBodyLenLen
 //	kind    1 byte
 //	0       1 byte
 //	shard   2 bytes
-//	call    8 bytes  chosen by the caller; the answer has the same
+//	call    8 bytes  ID chosen by the caller and repeated in the response
 //
-// A longer message is sent in pieces of that size, one message at a time, with short ones between
-// them, so that it does not delay heartbeats. Long streams such as snapshots have connections of
-// their own (Endpoint.Open).
+// A message longer than maxBodyLen is sent in fragments, one such message at a time. Short messages are sent
+// between the fragments, so a long message does not delay heartbeats. Long streams such as snapshots use their own
+// connections (see Endpoint.OpenStream).
 //
 // # Blocking
 //
-// Senders append to the connection's buffer; its writer sends everything waiting with one system
-// call. The reader calls the handlers of requests and answers, which must not block: nothing else
-// could be received meanwhile.
+// Senders append to the connection's write queue, and the write loop sends everything in the queue with one system
+// call. The read loop calls the handlers of requests and responses. Handlers must not block, because nothing else
+// is received while they run.
 package peernet

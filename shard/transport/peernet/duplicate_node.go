@@ -7,24 +7,26 @@ import (
 	"time"
 )
 
-// Two processes are the same node when somebody has copied a data directory, or when one runs on a machine
-// that is given up. They must not take turns: both would vote and acknowledge for the same replica. So a
-// node keeps to the process that it is connected with, until that connection ends or falls silent. What
-// tells processes apart is a random number in the greeting; older versions have none, and are not told apart.
+// Two processes can have the same node identity, if a data directory was copied or a process still runs on a
+// machine that was given up. The other nodes must not alternate between them, because both would vote and
+// acknowledge entries for the same replica. A node therefore stays with the process that it is connected to, until
+// that connection closes or times out. A random process ID in the handshake distinguishes the processes. Older
+// releases send no process ID, so their duplicates are not detected.
 
 const (
-	// duplicateExitDelay is how long a process may be refused before it ends. It is longer than a connection of a
-	// process that is gone can last.
+	// duplicateExitDelay is how long a process may be rejected as a duplicate before it exits. It is longer than
+	// the connection of a dead process can stay open.
 	duplicateExitDelay = 2*idleTimeout + HandshakeTimeout
 
-	// duplicateLogInterval is the time between two reports of the same node.
+	// duplicateLogInterval is the minimum time between two log messages about duplicates of the same node.
 	duplicateLogInterval = time.Minute
 )
 
-// ErrTwin is why a process is refused, and in the end why it ends.
+// ErrDuplicateNode is the reason why a duplicate process is rejected, and why it eventually exits.
 var ErrTwin = errors.New("another process is running with the same node identity")
 
-// duplicateConn is a connection with another process that is the node; nil if there is none. e.mu is held.
+// duplicateConn returns an open connection to node that belongs to a process other than processID, or nil if there
+// is none. The caller must hold e.mu.
 func (e *Endpoint) duplicateConn(node string, processID uint16) *Conn {
 	if node == "" || processID == 0 {
 		return nil
@@ -37,7 +39,8 @@ func (e *Endpoint) duplicateConn(node string, processID uint16) *Conn {
 	return nil
 }
 
-// rejectDuplicate reports whether another process is connected that is the node, and logs both then.
+// rejectDuplicate reports whether nc must be rejected because another process with the same node identity is
+// connected. If so, it logs both addresses.
 func (e *Endpoint) rejectDuplicate(nc net.Conn, node string, processID uint16) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -54,7 +57,8 @@ func (e *Endpoint) rejectDuplicate(nc net.Conn, node string, processID uint16) b
 	return true
 }
 
-// exitIfDuplicate ends this process if no node talks to it, and one keeps to another process.
+// exitIfDuplicate calls Config.OnDuplicateNode if no peer is connected, and at least one peer has rejected this
+// process as a duplicate for duplicateExitDelay.
 func (e *Endpoint) exitIfDuplicate() {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -15,49 +15,58 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// Config is what an Endpoint is made from.
+// Config configures an Endpoint.
 type Config struct {
-	Cluster string // its id, 32 hex digits
-	// Self names this node; empty: it is none. After a dot may follow what tells one life of a
-	// node from the next: who dials may leave it out.
+	Cluster string // the cluster's ID, 32 hexadecimal digits
+	// Self is the name of this node, or empty if this process is not a node. The name may end in a dot and a suffix
+	// that distinguishes the incarnations of a node. A peer that dials this node may omit the suffix.
 	Self string
-	// Format is the one that the cluster uses now, and Newest the newest that can be read.
+	// Format returns the format version that the cluster currently uses.
 	Format func() format.Version
+	// NewestFormat is the newest format version that this process can read.
 	Newest format.Version
 	// Dial connects to a node.
 	Dial func(ctx context.Context, to string) (net.Conn, error)
-	// Check returns an error if the process that has dialled a connection may not call itself a node.
-	Check func(c net.Conn, as string) error
-	// Twin is told why this process must end, when the other nodes keep to another one that is the same node.
-	// It may be nil, and must not wait.
+	// CheckIdentity returns an error if the process that dialed c is not allowed to identify itself as the given
+	// node. It may be nil.
+	Check func(c net.Conn, node string) error
+	// OnDuplicateNode is called when this process must exit, because the other nodes are connected to another
+	// process with the same node identity. It may be nil, and must not block.
 	Twin func(error)
-	// Count is told of connections to nodes that were opened, failed to open, or are broken; it
+	// CountEvent is called with "opened", "failed" or "broken" for each such event on a connection to a node. It
 	// may be nil.
 	Count func(result string)
 	Log   *slog.Logger
 }
 
-// Endpoint is a process's end of its connections to nodes. All methods are safe for concurrent
-// use, but for Handle and HandleStreams.
+// Endpoint manages a process's connections to nodes. All methods except Handle and HandleStreams are safe for
+// concurrent use.
 type Endpoint struct {
 	cfg            Config
 	handlers       handlerTable
 	streamHandlers [numPurposes]func(c net.Conn, from string, shard uint16)
-	ctx            context.Context // ends with Close
+	ctx            context.Context // canceled by Close
 	cancel         context.CancelFunc
 	done           sync.WaitGroup
-	processID      uint16 // tells this process from others that are the same node; 0: it is no node
+	// processID is a random number that distinguishes this process from others with the same node identity. It is 0
+	// if this process is not a node.
+	processID uint16
 
 	mu                sync.Mutex
 	peers             map[string]*Peer
 	conns             map[*Conn]struct{}
-	duplicateLoggedAt map[string]time.Time // when two processes were last reported, by node
+	duplicateLoggedAt map[string]time.Time // when a duplicate of each node was last logged
 	closed            bool
 }
 
-// New makes an endpoint. Close ends it.
+// New returns an endpoint. The caller must close it.
 func New(cfg Config) *Endpoint {
-	e := &Endpoint{cfg: cfg, peers: make(map[string]*Peer), conns: make(map[*Conn]struct{}), duplicateLoggedAt: make(map[string]time.Time)}
+	e := &Endpoint{
+		cfg:               cfg,
+		peers:             make(map[string]*Peer),
+		conns:             make(map[*Conn]struct{}),
+		duplicateLoggedAt: make(map[string]time.Time),
+	}
 	if cfg.Self != "" {
 		e.processID = 1 + uint16(rand.N(math.MaxUint16))
 	}
@@ -66,18 +75,18 @@ func New(cfg Config) *Endpoint {
 	return e
 }
 
-// Handle has f take the requests of a kind. f must not wait; its error ends the connection. It is
-// called before there are connections.
+// Handle registers f as the handler for requests of kind k. The handler must not block, and an error from it closes
+// the connection. Handle must be called before the endpoint has connections.
 func (e *Endpoint) Handle(k Kind, f func(Request) error) { e.handlers[k] = f }
 
-// HandleStreams has f serve the connections that others Open for a purpose. f runs on a goroutine of its own, and
-// the connection is closed when it returns, or by Close. It is called before there are
-// connections.
+// HandleStreams registers f as the handler for the connections that other nodes open with OpenStream for purpose p.
+// The handler runs on its own goroutine. The connection is closed when the handler returns or the endpoint is
+// closed. HandleStreams must be called before the endpoint has connections.
 func (e *Endpoint) HandleStreams(p Purpose, f func(c net.Conn, from string, shard uint16)) {
 	e.streamHandlers[p] = f
 }
 
-// Context ends with Close.
+// Context returns a context that is canceled when the endpoint is closed.
 func (e *Endpoint) Context() context.Context { return e.ctx }
 
 // Close closes all connections and waits for their goroutines.
@@ -92,7 +101,7 @@ func (e *Endpoint) Close() {
 	e.done.Wait()
 }
 
-// countEvent counts what became of a connection.
+// countEvent reports a connection event to Config.CountEvent, if that is set.
 func (e *Endpoint) countEvent(result string) {
 	if e.cfg.Count != nil {
 		e.cfg.Count(result)
@@ -109,7 +118,8 @@ func (e *Endpoint) allConns() []*Conn {
 	return all
 }
 
-// monitorConns checks the connections periodically.
+// monitorConns periodically checks that the peers are alive and that this process is not a duplicate, until the
+// endpoint is closed.
 func (e *Endpoint) monitorConns() {
 	tick := time.NewTicker(livenessInterval)
 	defer tick.Stop()
@@ -126,16 +136,17 @@ func (e *Endpoint) monitorConns() {
 	}
 }
 
-// ErrRefused is returned by Accept for a connection that is not for this node.
+// ErrHandshakeRejected is wrapped by the error that Accept returns when it rejects a connection.
 var ErrRefused = errors.New("handshake rejected")
 
-// Accept takes a connection whose first bytes, Magic, have been read. It answers the greeting
-// before the connection's deadline, and closes the connection if it returns an error.
+// Accept completes the handshake of an incoming connection whose Magic has already been read, and starts to serve
+// it. The connection's deadline limits the handshake. Accept closes the connection if it returns an error.
 func (e *Endpoint) Accept(nc net.Conn) error {
 	g, err := readHandshake(nc)
 	if err == nil {
 		v := e.validateHandshake(nc, g)
-		if _, err = nc.Write(g.encodeReply(v, e.processID)); err == nil && v != replyAccepted {
+		_, err = nc.Write(g.encodeReply(v, e.processID))
+		if err == nil && v != replyAccepted {
 			err = fmt.Errorf("%w: %s", ErrRefused, rejectionMessages[v])
 		}
 	}
@@ -154,7 +165,7 @@ func (e *Endpoint) Accept(nc net.Conn) error {
 	return e.serveConn(c)
 }
 
-// validateHandshake decides about a greeting.
+// validateHandshake decides whether to accept an incoming connection, and returns the reply to send.
 func (e *Endpoint) validateHandshake(nc net.Conn, g handshake) handshakeReply {
 	name, _, _ := strings.Cut(e.cfg.Self, ".")
 	switch {
@@ -174,7 +185,8 @@ func (e *Endpoint) validateHandshake(nc net.Conn, g handshake) handshakeReply {
 	return replyAccepted
 }
 
-// serveStream has a connection served that another node has opened.
+// serveStream starts the handler for a stream connection that another node has opened. It closes the connection if
+// it returns an error.
 func (e *Endpoint) serveStream(nc net.Conn, g handshake) error {
 	err := fmt.Errorf("%w: unknown connection type %d", ErrRefused, g.purpose)
 	if g.purpose < numPurposes && e.streamHandlers[g.purpose] != nil {
@@ -191,8 +203,8 @@ func (e *Endpoint) serveStream(nc net.Conn, g handshake) error {
 	return err
 }
 
-// Go runs f on a goroutine that Close waits for; ctx ends with Close. After that it returns an
-// error.
+// Go runs f on a goroutine that Close waits for. Close cancels the context of f. Go returns an error if the
+// endpoint is already closed.
 func (e *Endpoint) Go(f func(ctx context.Context)) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -203,7 +215,7 @@ func (e *Endpoint) Go(f func(ctx context.Context)) error {
 	return nil
 }
 
-// serveConn serves a connection.
+// serveConn starts to serve c, and closes the connection that c replaces, if any.
 func (e *Endpoint) serveConn(c *Conn) error {
 	old, err := e.addConn(c)
 	if err != nil {
@@ -215,7 +227,7 @@ func (e *Endpoint) serveConn(c *Conn) error {
 	return nil
 }
 
-// addConn starts to serve a connection. It may replace an old one.
+// addConn registers c and starts its read and write loops. It returns the connection that c replaces, if any.
 func (e *Endpoint) addConn(c *Conn) (old *Conn, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -244,13 +256,13 @@ func (e *Endpoint) addConn(c *Conn) (old *Conn, err error) {
 	return old, nil
 }
 
-// Open opens a connection to a node that is for one thing only, which belongs to the shard.
+// OpenStream opens a dedicated connection to a node for one purpose, such as sending a snapshot of the given shard.
 func (e *Endpoint) Open(ctx context.Context, to string, p Purpose, shard uint16) (net.Conn, error) {
 	c, _, err := e.dial(ctx, to, p, shard)
 	return c, err
 }
 
-// dial connects to a node and greets it. It returns the process on the other side too.
+// dial connects to a node and performs the handshake. It also returns the node's process ID.
 func (e *Endpoint) dial(ctx context.Context, to string, purpose Purpose, shard uint16) (_ net.Conn, processID uint16, err error) {
 	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
 	defer cancel()
@@ -261,7 +273,13 @@ func (e *Endpoint) dial(ctx context.Context, to string, purpose Purpose, shard u
 	deadline, _ := ctx.Deadline()
 	stop := context.AfterFunc(ctx, func() { _ = c.Close() }) // the caller has stopped waiting
 	processID, err = clientHandshake(c, handshake{
-		format: e.cfg.Format(), purpose: purpose, shard: shard, cluster: e.cfg.Cluster, target: to, self: e.cfg.Self, processID: e.processID,
+		format:    e.cfg.Format(),
+		purpose:   purpose,
+		shard:     shard,
+		cluster:   e.cfg.Cluster,
+		target:    to,
+		self:      e.cfg.Self,
+		processID: e.processID,
 	}, deadline)
 	if !stop() && err == nil {
 		err = ctx.Err()

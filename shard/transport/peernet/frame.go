@@ -14,28 +14,28 @@ type Kind uint8
 
 const (
 	kindPing     Kind = iota + 1 // asks for a pong
-	kindPong                     // answers a ping
-	kindFragment                 // part of a longer message; call has the number of bytes in later pieces
+	kindPong                     // responds to a ping
+	kindFragment                 // part of a long message; Header.Call is the number of bytes still to come
 
-	// KindAnswer is the answer to a call.
+	// KindResponse is the response to a request.
 	KindAnswer
-	// KindRefusal answers a call with an error.
+	// KindRejection is an error response to a request. Its body is the error text.
 	KindRefusal
 
-	// KindAppend and the following kinds are Raft's requests, for package raftnet.
+	// KindAppend is a raft.AppendEntriesRequest. Package raftnet handles this kind and the next four.
 	KindAppend
 	// KindVote is a raft.RequestVoteRequest.
 	KindVote
 	// KindPreVote is a raft.RequestPreVoteRequest.
 	KindPreVote
-	// KindTakeOver is a raft.TimeoutNowRequest.
+	// KindTimeoutNow is a raft.TimeoutNowRequest.
 	KindTakeOver
-	// KindInstall is a raft.InstallSnapshotRequest, on a connection of its own.
+	// KindInstallSnapshot is a raft.InstallSnapshotRequest. It is sent on a dedicated connection.
 	KindInstall
 
 	// KindPropose is a proposal, for package shardrpc.
 	KindPropose
-	// KindLevels is a request for levels, for package shardrpc.
+	// KindLevels is a poll for stock levels, for package shardrpc.
 	KindLevels
 
 	kindEnd
@@ -44,14 +44,15 @@ const (
 const (
 	headerLen = 16
 
-	// maxBodyLen is the longest body, and so how much a heartbeat may have to wait for.
+	// maxBodyLen limits the body of a frame. It also bounds how much of a long message can be sent ahead of a
+	// heartbeat.
 	maxBodyLen = 32 << 10
 
-	// maxMessageLen limits a message in pieces. Raft's largest request has 16 entries of little more
-	// than a MiB each.
+	// maxMessageLen limits a fragmented message. Raft's largest request has 16 entries of slightly more than 1 MiB
+	// each.
 	maxMessageLen = 32 << 20
 
-	// readBufferSize fits any frame, and several short ones.
+	// readBufferSize is large enough for the largest frame plus several short ones.
 	readBufferSize = 2 * maxBodyLen
 )
 
@@ -65,7 +66,7 @@ var (
 	errBadFragment = fmt.Errorf("%w: fragment of another message", ErrFrame)
 )
 
-// Header starts a frame.
+// Header is the header of a frame. Call is the ID that matches a response to its request.
 type Header struct {
 	Kind  Kind
 	Shard uint16
@@ -80,16 +81,21 @@ func (h Header) appendTo(b []byte, length int) []byte {
 }
 
 func decodeHeader(b []byte) (h Header, length uint32) {
-	return Header{Kind(b[4]), binary.LittleEndian.Uint16(b[6:]), binary.LittleEndian.Uint64(b[8:])}, binary.LittleEndian.Uint32(b)
+	h = Header{
+		Kind:  Kind(b[4]),
+		Shard: binary.LittleEndian.Uint16(b[6:]),
+		Call:  binary.LittleEndian.Uint64(b[8:]),
+	}
+	return h, binary.LittleEndian.Uint32(b)
 }
 
 // Message is the body of a frame.
 type Message interface {
-	Size() int                // upper limit of the bytes that AppendTo appends
+	Size() int                // returns an upper bound of the bytes that AppendTo appends
 	AppendTo(b []byte) []byte // appends the body
 }
 
-// AppendFrame appends a frame.
+// AppendFrame appends a frame with header h and body m to b.
 func AppendFrame(b []byte, h Header, m Message) []byte {
 	begin := len(b)
 	b = m.AppendTo(h.appendTo(b, 0))
@@ -97,7 +103,7 @@ func AppendFrame(b []byte, h Header, m Message) []byte {
 	return b
 }
 
-// Text is a Message with only a text.
+// Text is a Message whose body is the string itself.
 type Text string
 
 // Size implements Message.
@@ -106,18 +112,18 @@ func (t Text) Size() int { return len(t) }
 // AppendTo implements Message.
 func (t Text) AppendTo(b []byte) []byte { return append(b, t...) }
 
-// Reader reads frames, and joins messages that were sent in pieces.
+// Reader reads frames, and reassembles fragmented messages.
 type Reader struct {
 	r            *bufio.Reader
-	lastFrameLen int    // bytes in r of the last frame
-	assembled    []byte // received part of a message in pieces
-	missing      uint64 // bytes of it still missing
+	lastFrameLen int    // bytes of the last frame that are still buffered in r
+	assembled    []byte // the fragments of the current long message received so far
+	missing      uint64 // bytes of the long message that have not arrived yet
 }
 
-// NewReader reads from r.
+// NewReader returns a Reader that reads frames from r.
 func NewReader(r io.Reader) *Reader { return &Reader{r: bufio.NewReaderSize(r, readBufferSize)} }
 
-// Read returns the raw data behind the last frame.
+// Read reads the raw bytes that follow the last frame.
 func (f *Reader) Read(b []byte) (int, error) {
 	if _, err := f.r.Discard(f.lastFrameLen); err != nil {
 		return 0, err
@@ -126,8 +132,8 @@ func (f *Reader) Read(b []byte) (int, error) {
 	return f.r.Read(b)
 }
 
-// Next returns the next message. The body is valid until the next call, or for good if kept is
-// true.
+// Next returns the next message. If owned is true, the caller may keep the body. Otherwise the body is valid only
+// until the next call.
 func (f *Reader) Next() (h Header, body []byte, owned bool, err error) {
 	for {
 		h, body, err = f.readFrame()
@@ -142,7 +148,8 @@ func (f *Reader) Next() (h Header, body []byte, owned bool, err error) {
 			continue
 		}
 		h, length := decodeHeader(whole)
-		if whole = whole[headerLen:]; int(length) != len(whole) || h.Kind == kindFragment {
+		whole = whole[headerLen:]
+		if int(length) != len(whole) || h.Kind == kindFragment {
 			return h, nil, false, errBadFragment
 		}
 		return h, whole, true, nil
@@ -170,8 +177,8 @@ func (f *Reader) readFrame() (h Header, body []byte, err error) {
 	return h, b[headerLen:], nil
 }
 
-// addFragment adds a piece, and returns the message once it is complete. It allocates memory as data
-// arrives, not by the announced length.
+// addFragment appends a fragment to the current long message. It returns the message once it is complete, and nil
+// before that. It allocates memory as data arrives, and does not trust the announced length.
 func (f *Reader) addFragment(h Header, fragment []byte) ([]byte, error) {
 	size := uint64(len(fragment))
 	switch {
@@ -183,7 +190,8 @@ func (f *Reader) addFragment(h Header, fragment []byte) ([]byte, error) {
 	if have := len(f.assembled); have+len(fragment) > cap(f.assembled) {
 		f.assembled = slices.Grow(f.assembled, min(len(fragment)+int(h.Call), len(fragment)+4*have))
 	}
-	f.assembled, f.missing = append(f.assembled, fragment...), h.Call
+	f.assembled = append(f.assembled, fragment...)
+	f.missing = h.Call
 	if f.missing > 0 {
 		return nil, nil
 	}

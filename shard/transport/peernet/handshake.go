@@ -13,47 +13,47 @@ import (
 )
 
 const (
-	// Magic opens every connection. It differs from the first bytes of HTTP/2 and of a TLS
-	// record.
+	// Magic is the first bytes of every connection. It differs from the first bytes of HTTP/2 and of a TLS record.
 	Magic = "STKD"
 
-	// HandshakeTimeout bounds how long a connection may take to say who it is.
+	// HandshakeTimeout limits the time for the handshake of a connection.
 	HandshakeTimeout = 5 * time.Second
 
 	clusterIDLen = 16
 
-	// handshakeLen is the fixed part of a greeting: magic 4, format 1, purpose 1, shard 2,
-	// cluster 16, length of the target's id 1, length of the own id 1, process 2.
+	// handshakeLen is the size of the fixed part of a handshake. Its fields and their sizes in bytes are: magic 4,
+	// format 1, purpose 1, shard 2, cluster ID 16, length of the target's name 1, length of the sender's name 1,
+	// process ID 2. The two names follow.
 	handshakeLen = 28
 )
 
-// Purpose is what a connection is for.
+// Purpose identifies what a connection carries: multiplexed frames, or one dedicated stream.
 type Purpose uint8
 
 const (
 	purposeFrames Purpose = iota
-	// Snapshots of Raft; see Endpoint.Open.
+	// PurposeSnapshot marks a stream that carries a Raft snapshot. See Endpoint.OpenStream.
 	Snapshots
-	// Backups, and what restores them.
+	// PurposeBackup marks a stream for a backup or a restore.
 	Backups
 
 	numPurposes
 )
 
-// handshake is what the dialling side says first. It names the cluster and the node it wants,
-// so that a connection that ends up elsewhere (an address that changed hands) is closed
-// before it carries a message. Its format is that of all that follows, in both directions.
+// handshake is the first message of the dialing side. It names the intended cluster and node, so that a connection
+// that reaches a different node (because an address was reassigned) is closed before it carries a message. Its
+// format version applies to everything that follows, in both directions.
 type handshake struct {
 	format       format.Version
 	purpose      Purpose
 	shard        uint16
 	cluster      string // hex
 	target, self string
-	processID    uint16 // random; 0: a router, or an older version
+	processID    uint16 // random; 0 for a router or an older release
 }
 
-// handshakeReply is the accepting side's answer, one byte. With replyAcceptedWithID follow the two bytes of its own process,
-// for those who have told theirs.
+// handshakeReply is the accepting side's one-byte reply to a handshake. If the dialing side sent a process ID, a
+// successful reply is replyAcceptedWithID, followed by the two bytes of the accepting side's process ID.
 type handshakeReply uint8
 
 const (
@@ -74,7 +74,7 @@ var rejectionMessages = map[handshakeReply]string{
 	replyDuplicateNode:     ErrTwin.Error(),
 }
 
-// clientHandshake performs the dialling side of the handshake, and returns the process on the other side.
+// clientHandshake performs the dialing side of the handshake, and returns the peer's process ID.
 func clientHandshake(c net.Conn, g handshake, deadline time.Time) (processID uint16, err error) {
 	b, err := g.encode()
 	if err != nil {
@@ -114,7 +114,7 @@ func readHandshakeReply(r io.Reader) (processID uint16, err error) {
 	}
 }
 
-// encodeReply encodes the accepting side's answer.
+// encodeReply encodes the accepting side's reply to the handshake g.
 func (g handshake) encodeReply(v handshakeReply, processID uint16) []byte {
 	if v == replyAccepted && g.processID != 0 {
 		return binary.BigEndian.AppendUint16([]byte{byte(replyAcceptedWithID)}, processID)
@@ -122,7 +122,6 @@ func (g handshake) encodeReply(v handshakeReply, processID uint16) []byte {
 	return []byte{byte(v)}
 }
 
-// encode encodes the greeting.
 func (g handshake) encode() (b []byte, err error) {
 	cluster, err := hex.DecodeString(g.cluster)
 	if err != nil || len(cluster) != clusterIDLen || len(g.target) > 255 || len(g.self) > 255 {
@@ -137,8 +136,8 @@ func (g handshake) encode() (b []byte, err error) {
 	return append(append(b, g.target...), g.self...), nil
 }
 
-// readHandshake reads a greeting whose magic has been read. It takes no byte beyond it, and no
-// more memory than two length bytes allow.
+// readHandshake reads a handshake whose magic has already been read. It reads nothing beyond the handshake. The two
+// one-byte name lengths bound its allocation.
 func readHandshake(r io.Reader) (g handshake, err error) {
 	var fixed [handshakeLen - len(Magic)]byte
 	if _, err := io.ReadFull(r, fixed[:]); err != nil {

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// minRedialDelay and maxRedialDelay limit the pause between attempts to reach a node. A restarted node
-	// may wait for its first message as long as maxRedialDelay.
+	// minRedialDelay and maxRedialDelay bound the pause between attempts to connect to a node. A restarted node may
+	// wait about maxRedialDelay for its first message.
 	minRedialDelay = 50 * time.Millisecond
 	maxRedialDelay = 250 * time.Millisecond
 )
@@ -22,23 +22,23 @@ var ErrUnreachable = errors.New("the node is unreachable")
 
 var errPeerRemoved = errors.New("the connection to the node is no longer needed")
 
-// Peer is a node that this process has something to ask of. A goroutine keeps a connection to it
-// until the endpoint is closed or does not retain it. All methods are safe for concurrent use.
+// Peer is a node to which this process sends requests. A goroutine maintains a connection to it until the endpoint
+// is closed or RetainPeers removes the peer. All methods are safe for concurrent use.
 type Peer struct {
 	ctx            context.Context
 	cancel         context.CancelFunc
 	name           string
-	hasSmallerName bool // its name is smaller than this node's
+	hasSmallerName bool // The peer's name sorts before this node's name.
 	createdAt      time.Time
-	firstDialDone  chan struct{} // closed after the first attempt to reach it
+	firstDialDone  chan struct{} // closed after the first attempt to connect
 
 	mu         sync.Mutex
-	outbound   *Conn     // newest one dialed by this process; may be nil or closed
-	inbound    *Conn     // newest one dialed by the peer
+	outbound   *Conn     // latest connection dialed by this process; may be nil or closed
+	inbound    *Conn     // latest connection dialed by the peer; may be nil or closed
 	rejectedAt time.Time // see rejectedAsDuplicateSince
 }
 
-// Peer returns the node with a name, and starts to connect at the first call.
+// Peer returns the peer with the given name. The first call for a name starts to connect in the background.
 func (e *Endpoint) Peer(name string) *Peer {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -62,8 +62,8 @@ func (e *Endpoint) Peer(name string) *Peer {
 	return p
 }
 
-// Retain ends the connections to all nodes but some, and no longer tries to reach them, until somebody
-// asks for one of them again.
+// RetainPeers removes the peers for which wanted returns false. It closes their connections and stops redialing
+// them, until Peer is called for them again.
 func (e *Endpoint) Retain(wanted func(name string) bool) {
 	e.mu.Lock()
 	var gone []*Conn
@@ -85,8 +85,8 @@ func (e *Endpoint) Retain(wanted func(name string) bool) {
 	}
 }
 
-// Conn returns the connection for requests to the node. Until the first attempt to connect has
-// ended, it waits for that or for ctx.
+// Conn returns the connection for requests to the node, or ErrUnreachable if there is none. It first waits until
+// the initial attempt to connect has finished, or until ctx ends.
 func (p *Peer) Conn(ctx context.Context) (*Conn, error) {
 	select {
 	case <-p.firstDialDone:
@@ -99,23 +99,25 @@ func (p *Peer) Conn(ctx context.Context) (*Conn, error) {
 	return nil, ErrUnreachable
 }
 
-// maintainConn keeps a connection to a node until its life ends.
+// maintainConn keeps a connection to p open, and redials with backoff, until p is removed or the endpoint is
+// closed.
 func (e *Endpoint) maintainConn(p *Peer) {
 	defer p.cancel()
 	pause := minRedialDelay
 	for first := true; p.ctx.Err() == nil; first = false {
-		c, err := p.Current(), error(nil)
+		var err error
+		c := p.Current()
 		if c == nil {
 			c, err = e.connect(p)
 		}
 		if first {
 			close(p.firstDialDone)
 		}
-		if err == nil && p.ctx.Err() != nil { // it came too late for Retain
+		if err == nil && p.ctx.Err() != nil { // RetainPeers removed the peer while it was connecting.
 			c.closeWithError(errPeerRemoved)
 		}
 		if err == nil {
-			p.setRejectedAsDuplicate(false) // also when the node has dialed
+			p.setRejectedAsDuplicate(false) // also if the peer dialed the connection
 			e.countEvent("opened")
 			e.cfg.Log.Info("connected to node", "peer", p.name, "dialled", c.dialled)
 			<-c.ctx.Done()
@@ -133,7 +135,7 @@ func (e *Endpoint) maintainConn(p *Peer) {
 	}
 }
 
-// connect opens a connection to a node.
+// connect dials p and starts to serve the connection.
 func (e *Endpoint) connect(p *Peer) (*Conn, error) {
 	nc, processID, err := e.dial(p.ctx, p.name, purposeFrames, 0)
 	p.setRejectedAsDuplicate(errors.Is(err, ErrTwin))
@@ -149,7 +151,8 @@ func (e *Endpoint) connect(p *Peer) (*Conn, error) {
 	return c, e.serveConn(c)
 }
 
-// setRejectedAsDuplicate notes whether the node keeps to another process that is the same node as this one.
+// setRejectedAsDuplicate records whether the peer rejects this process because it is connected to another process
+// with the same node identity.
 func (p *Peer) setRejectedAsDuplicate(rejected bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -160,14 +163,15 @@ func (p *Peer) setRejectedAsDuplicate(rejected bool) {
 	}
 }
 
-// rejectedAsDuplicateSince is since when the node has kept to another process; zero: it does not.
+// rejectedAsDuplicateSince returns the time since which the peer has rejected this process as a duplicate. It
+// returns the zero time if the peer does not.
 func (p *Peer) rejectedAsDuplicateSince() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.rejectedAt
 }
 
-// Current is the connection that both sides use for their requests; nil if there is none.
+// CurrentConn returns the connection that both sides use for their requests, or nil if there is none.
 func (p *Peer) Current() *Conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -183,7 +187,8 @@ func (p *Peer) Current() *Conn {
 	return nil
 }
 
-// Down is when the last connection was lost; zero while there is one.
+// DisconnectedSince returns when the last connection was lost, or when the Peer was created if it never had one. It
+// returns the zero time while the peer is connected.
 func (p *Peer) Down() time.Time {
 	if p.Current() != nil {
 		return time.Time{}
@@ -199,8 +204,8 @@ func (p *Peer) Down() time.Time {
 	return since
 }
 
-// setConn starts using a connection. It returns the one that it replaces, which the same side had
-// dialed and must have lost; or nil.
+// setConn stores c as the peer's inbound or outbound connection. It returns the previous connection in that
+// direction, which the dialing side must have lost, or nil if there was none.
 func (p *Peer) setConn(c *Conn) (old *Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -3,19 +3,20 @@ package peernet
 import "time"
 
 const (
-	// maxQueuedBytes limits the data waiting for a node that does not read.
+	// maxQueuedBytes limits the data that is queued for a peer that does not read. It applies separately to short
+	// frames and to long messages.
 	maxQueuedBytes = 64 << 20
 
-	// maxReusedBufferSize is the largest buffer that is reused.
+	// maxReusedBufferSize is the capacity of the largest write buffer that is reused.
 	maxReusedBufferSize = 1 << 20
 )
 
-// writeQueue has the frames that wait to be written. It is not safe for concurrent use.
+// writeQueue holds the frames that are waiting to be written to a connection. It is not safe for concurrent use.
 type writeQueue struct {
-	frames        []byte      // frames that leave with the next write
-	largeMessages [][]byte    // messages to send in pieces, oldest first
-	largeBytes    int         // bytes of large
-	writeSeq      uint64      // number of the next write
+	frames        []byte      // encoded frames for the next write
+	largeMessages [][]byte    // messages to send in fragments, oldest first
+	largeBytes    int         // unsent bytes in largeMessages
+	writeSeq      uint64      // sequence number of the next write
 	timer         *time.Timer // sends delayed frames; nil until needed
 	armed         bool        // timer is running
 }
@@ -23,19 +24,19 @@ type writeQueue struct {
 // add adds a frame to the next write.
 func (q *writeQueue) add(h Header, m Message) { q.frames = AppendFrame(q.frames, h, m) }
 
-// addLarge adds a frame that is longer than a write may be.
+// addLarge queues an encoded frame whose body exceeds maxBodyLen, to be sent in fragments.
 func (q *writeQueue) addLarge(frame []byte) {
 	q.largeMessages = append(q.largeMessages, frame)
 	q.largeBytes += len(frame)
 }
 
-// isFull reports whether too much is waiting.
+// isFull reports whether the queue exceeds maxQueuedBytes.
 func (q *writeQueue) isFull() bool {
 	return len(q.frames) > maxQueuedBytes || q.largeBytes > maxQueuedBytes
 }
 
-// next returns the data for the next write, and keeps spare for the one after it: all short
-// messages, then one piece of a long one.
+// next returns the data for the next write: all short frames, followed by one fragment of a long message. The queue
+// uses spare as its next buffer.
 func (q *writeQueue) next(spare []byte) []byte {
 	b := q.frames
 	if len(q.largeMessages) > 0 {
@@ -48,20 +49,24 @@ func (q *writeQueue) next(spare []byte) []byte {
 	return b
 }
 
+// appendFragment appends the next fragment of the oldest long message to b, and removes that fragment from the
+// queue.
 func (q *writeQueue) appendFragment(b []byte) []byte {
 	rest := q.largeMessages[0]
 	fragment := rest[:min(len(rest), maxBodyLen)]
 	rest = rest[len(fragment):]
 	q.largeBytes -= len(fragment)
-	if q.largeMessages[0] = rest; len(rest) == 0 {
+	q.largeMessages[0] = rest
+	if len(rest) == 0 {
 		q.largeMessages[0] = nil
 		q.largeMessages = q.largeMessages[1:]
 	}
-	return append(Header{Kind: kindFragment, Call: uint64(len(rest))}.appendTo(b, len(fragment)), fragment...)
+	header := Header{Kind: kindFragment, Call: uint64(len(rest))}
+	return append(header.appendTo(b, len(fragment)), fragment...)
 }
 
-// scheduleFlush calls send at the next multiple of delay, unless it is going to be called anyway. That time
-// is the same for all connections, so that one wake-up of the process serves many.
+// scheduleFlush calls send at the next wall-clock multiple of delay, unless a call is already scheduled. That time
+// is the same for all connections, so one wake-up of the process serves many of them.
 func (q *writeQueue) scheduleFlush(delay time.Duration, send func()) {
 	if q.armed {
 		return
@@ -75,7 +80,7 @@ func (q *writeQueue) scheduleFlush(delay time.Duration, send func()) {
 	q.timer = time.AfterFunc(wait, send)
 }
 
-// discard forgets what waits.
+// discard drops the queued frames and stops the timer.
 func (q *writeQueue) discard() {
 	q.frames, q.largeMessages = nil, nil
 	if q.timer != nil {

@@ -8,25 +8,24 @@ import (
 	"stockade/internal/certs"
 )
 
-// maxHTTPConns bounds the connections for HTTP requests. A node keeps a few to each other one.
+// maxHTTPConns limits the incoming connections for HTTP requests. A node keeps a few open to each other node.
 const maxHTTPConns = 2048
 
-// connSet keeps the open connections of a port, so that all can be closed at once.
+// connSet tracks the open connections of a port, so that they can all be closed at once.
 type connSet struct {
 	mu        sync.Mutex
 	open      map[*trackedConn]struct{}
-	httpConns map[*trackedConn]struct{} // those for HTTP requests, see ask
+	httpConns map[*trackedConn]struct{} // the subset that carries HTTP requests
 	closed    bool
 }
 
-// trackedConn leaves its set when it is closed.
+// trackedConn is a connection that removes itself from its connSet when it is closed.
 type trackedConn struct {
 	net.Conn
 	set *connSet
 }
 
-// add tracks c and returns the connection to use instead. When the set is
-// closed already, so is c.
+// add tracks c, and returns the connection to use in its place. If the set is already closed, add closes c.
 func (s *connSet) add(c net.Conn) *trackedConn {
 	t := &trackedConn{Conn: c, set: s}
 	s.mu.Lock()
@@ -42,8 +41,9 @@ func (s *connSet) add(c net.Conn) *trackedConn {
 	return t
 }
 
-// markHTTP notes that a connection is for HTTP requests. When there are too many, any of the others is closed, so that
-// a stranger with many connections can't shut the cluster's nodes out for long.
+// markHTTP records that c carries HTTP requests. If there are too many such connections, it closes an arbitrary
+// other one and returns true. An unauthenticated client with many connections therefore cannot lock out the
+// cluster's nodes for long.
 func (s *connSet) markHTTP(c *trackedConn) (evicted bool) {
 	var other *trackedConn
 	s.mu.Lock()
@@ -73,13 +73,14 @@ func (c *trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// CheckNode returns an error if the process on the other side, which has dialled, may not call itself a node.
+// CheckNode returns an error if the process that dialed this connection is not allowed to identify itself as node.
 func (c *trackedConn) CheckNode(node string) error { return certs.CheckNode(c.Conn, node) }
 
-// Unproven reports whether that process has come without a certificate, while the cluster turns secure.
+// IsUnauthenticated reports whether the peer connected without a certificate, which is allowed while the cluster
+// migrates to TLS.
 func (c *trackedConn) Unproven() bool { return certs.Unproven(c.Conn) }
 
-// closeAll closes every connection, and each that is added later.
+// closeAll closes every tracked connection, and makes add close all later ones.
 func (s *connSet) closeAll() {
 	s.mu.Lock()
 	s.closed = true
@@ -91,13 +92,14 @@ func (s *connSet) closeAll() {
 	}
 }
 
-// httpConn is a connection for HTTP requests.
+// httpConn is a connection for HTTP requests that reports 4xx responses. Nodes never send requests that cause them.
 type httpConn struct {
 	*trackedConn
-	onRejected func(from net.Addr, answer string) // told of requests that no node sends
+	onRejected func(from net.Addr, status string)
 }
 
-// Write implements net.Conn. The server answers what it can't read by itself, so only this sees all answers.
+// Write implements net.Conn. It detects 4xx responses here, because the HTTP server rejects malformed requests
+// without calling a handler.
 func (c *httpConn) Write(b []byte) (int, error) {
 	const status = len("HTTP/1.1 ")
 	if len(b) > status && bytes.HasPrefix(b, []byte("HTTP/1.")) && b[status] == '4' {
@@ -107,8 +109,8 @@ func (c *httpConn) Write(b []byte) (int, error) {
 	return c.trackedConn.Write(b)
 }
 
-// connQueue is a net.Listener whose connections come from push. Close makes
-// Accept fail, and closes what was not accepted.
+// connQueue is a net.Listener whose connections come from push. Close makes Accept fail, and closes the connections
+// that are still queued.
 type connQueue struct {
 	addr  net.Addr
 	queue chan net.Conn
@@ -116,14 +118,14 @@ type connQueue struct {
 	once  sync.Once
 }
 
-// acceptBacklog is how many connections wait for Accept before more are closed.
+// acceptBacklog limits the connections that wait for Accept.
 const acceptBacklog = 64
 
 func newConnQueue(addr net.Addr) *connQueue {
 	return &connQueue{addr: addr, queue: make(chan net.Conn, acceptBacklog), done: make(chan struct{})}
 }
 
-// push hands a connection over. It does not block: one too many is closed.
+// push queues a connection for Accept. It does not block, and closes c if the queue is full or closed.
 func (q *connQueue) push(c net.Conn) {
 	select {
 	case <-q.done:

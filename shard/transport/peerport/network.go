@@ -9,35 +9,36 @@ import (
 	"stockade/internal/certs"
 )
 
-// Network is how a node listens on its peer port and reaches those of others.
-// It is the one place where streams are made, so it is also where they are
-// secured: a Network whose connections are TLS secures everything.
+// Network opens a node's peer port and dials the peer ports of other nodes. All connections between nodes are
+// created here, so a Network that uses TLS secures all of their traffic.
 //
 // Implementations are safe for concurrent use. Connections must support
 // deadlines.
 type Network interface {
 	// Listen opens the peer port.
 	Listen(addr string) (net.Listener, error)
-	// Dial connects to the peer port of a node, and to no other node's if that can be
-	// told. It gives up when ctx ends.
+	// Dial connects to the peer port of a node. It verifies the node's identity if the network can do so. It fails
+	// when ctx ends.
 	Dial(ctx context.Context, node, addr string) (net.Conn, error)
 }
 
-// keepAlive finds connections to machines that vanished without a word.
+// keepAlive is the TCP keep-alive period, which detects machines that disappeared without closing their
+// connections.
 const keepAlive = 5 * time.Second
 
-// TCP is the Network of real nodes. With certificates, connections are TLS.
+// TCP is the Network that real nodes use. If Certs is set, its connections use TLS.
 type TCP struct {
-	Certs *certs.Certs // nil: none
-	// Refused is told of connections to the port without a valid certificate.
-	Refused func(from net.Addr, why error)
-	// Listener is the open peer port; nil: Listen opens it.
+	Certs *certs.Certs // nil disables TLS
+	// OnRejected is called for each incoming connection that fails the TLS handshake.
+	Refused func(from net.Addr, reason error)
+	// Listener is the peer port, if it is already open. If it is nil, Listen opens the port.
 	Listener net.Listener
 }
 
 // Listen implements Network.
 func (t TCP) Listen(addr string) (l net.Listener, err error) {
-	if l = t.Listener; l == nil {
+	l = t.Listener
+	if l == nil {
 		l, err = net.Listen("tcp", addr)
 	}
 	if err != nil || t.Certs == nil {
@@ -53,7 +54,8 @@ func (t TCP) Dial(ctx context.Context, node, addr string) (net.Conn, error) {
 	if err != nil || t.Certs == nil {
 		return c, err
 	}
-	if c, err = t.Certs.Secure(ctx, c, node); errors.Is(err, certs.ErrPlain) {
+	c, err = t.Certs.Secure(ctx, c, node)
+	if errors.Is(err, certs.ErrPlain) {
 		return d.DialContext(ctx, "tcp", addr)
 	}
 	return c, err

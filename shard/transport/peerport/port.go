@@ -1,6 +1,6 @@
-// Package peerport is the one listener of a node for all traffic with others. The first bytes
-// of a connection say what it is: HTTP requests of package peerhttp, or a stream of
-// package peernet. Anything else is closed and counted.
+// Package peerport implements the peer port, a node's single listener for all traffic from other nodes and routers.
+// The first bytes of a connection identify its protocol, which is either peerhttp or peernet. Any other connection
+// is closed and counted.
 package peerport
 
 import (
@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// maxHandshakes bounds the connections whose first bytes have not come yet. It is
-	// large, because nodes are refused too when it is reached.
+	// maxHandshakes limits the connections whose handshake is in progress. The limit is high, because legitimate
+	// nodes are also rejected when it is reached.
 	maxHandshakes = 4096
 
 	// maxAcceptPause bounds the pause after a failed Accept, for instance when
@@ -31,7 +31,7 @@ const (
 	maxAcceptPause = time.Second
 )
 
-// Config is what a Port is made from.
+// Config configures a Port.
 type Config struct {
 	Network Network
 	Listen  string
@@ -39,37 +39,42 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Port accepts until it is closed; each connection has a goroutine until its handshake is over.
-// Methods may be called from any goroutine.
+// Port is a node's peer port. It accepts connections until it is closed, and runs one goroutine per connection
+// until the handshake is complete. All methods are safe for concurrent use.
 type Port struct {
 	cfg        Config
 	listener   net.Listener
 	httpQueue  *connQueue
 	rejectLog  *rejectlog.Log
-	rejections *prometheus.CounterVec // by why
+	rejections *prometheus.CounterVec // by reason
 
 	membership     atomic.Pointer[membership] // nil until the cluster has formed
 	conns          connSet
-	handshakeSlots chan struct{} // one for each handshake under way
+	handshakeSlots chan struct{} // semaphore for the handshakes in progress
 	done           sync.WaitGroup
 	closed         atomic.Bool
 	closeOnce      sync.Once
 }
 
-// membership is the port's part in a cluster.
+// membership holds the ID of the cluster that the node belongs to, and the endpoint that takes its peernet
+// connections.
 type membership struct {
 	cluster  string
 	endpoint *peernet.Endpoint
 }
 
-// Open opens the port, and starts to accept.
+// Open opens the port and starts to accept connections.
 func Open(cfg Config) (*Port, error) {
 	l, err := cfg.Network.Listen(cfg.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("open the peer port: %w", err)
 	}
 	p := &Port{
-		cfg: cfg, listener: l, httpQueue: newConnQueue(l.Addr()), rejectLog: rejectlog.NewLog(cfg.Log), handshakeSlots: make(chan struct{}, maxHandshakes),
+		cfg:            cfg,
+		listener:       l,
+		httpQueue:      newConnQueue(l.Addr()),
+		rejectLog:      rejectlog.NewLog(cfg.Log),
+		handshakeSlots: make(chan struct{}, maxHandshakes),
 		rejections: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_peer_refused_total",
 			Help: "Connections and requests rejected on the peer port. Values of `why`: `silent` (the client sent nothing), `unknown` (unknown protocol), `greeting` (meant for another node or cluster), `busy` (too many connections) and `request` (invalid request).",
@@ -82,19 +87,20 @@ func Open(cfg Config) (*Port, error) {
 	return p, nil
 }
 
-// Requests gives the connections for HTTP requests, which are formation.Callers.
+// HTTPListener returns a listener for the connections that carry HTTP requests. Each connection implements
+// clusterconfig.Caller.
 func (p *Port) Requests() net.Listener { return p.httpQueue }
 
-// Admit starts to let other nodes' streams in. It is called once, when it is known which
-// cluster this is.
+// JoinCluster makes the port pass peernet connections to endpoint. It is called once, when the node knows its
+// cluster. Closing the port also closes the endpoint.
 func (p *Port) Admit(cluster string, endpoint *peernet.Endpoint) {
 	p.membership.Store(&membership{cluster, endpoint})
-	if p.closed.Load() { // meanwhile
+	if p.closed.Load() { // The port was closed concurrently.
 		endpoint.Close()
 	}
 }
 
-// Cluster is the id of the cluster; empty until it has formed.
+// ClusterID returns the ID of the cluster, or an empty string until the cluster has formed.
 func (p *Port) Cluster() string {
 	if j := p.membership.Load(); j != nil {
 		return j.cluster
@@ -102,7 +108,7 @@ func (p *Port) Cluster() string {
 	return ""
 }
 
-// run accepts until the port is closed.
+// run accepts connections until the port is closed.
 func (p *Port) run() {
 	pause := time.Millisecond
 	for {
@@ -124,7 +130,7 @@ func (p *Port) run() {
 	}
 }
 
-// startHandshake starts the handshake if there is a slot.
+// startHandshake routes c on a new goroutine. It closes c if too many handshakes are in progress.
 func (p *Port) startHandshake(c *trackedConn) {
 	select {
 	case p.handshakeSlots <- struct{}{}:
@@ -142,7 +148,8 @@ func (p *Port) startHandshake(c *trackedConn) {
 	})
 }
 
-// route reads what the connection is and hands it over; else it says why not.
+// route reads the first bytes of c and passes c to the matching protocol. It returns an empty string on success,
+// and otherwise the metric label for the rejection.
 func (p *Port) route(c *trackedConn) (rejectReason string) {
 	_ = c.SetDeadline(time.Now().Add(peernet.HandshakeTimeout))
 	var magic [len(peernet.Magic)]byte
@@ -160,7 +167,7 @@ func (p *Port) route(c *trackedConn) (rejectReason string) {
 	return "unknown"
 }
 
-// routeHTTP hands a connection for HTTP requests over.
+// routeHTTP passes c to the HTTP listener.
 func (p *Port) routeHTTP(c *trackedConn) {
 	_ = c.SetDeadline(time.Time{})
 	if p.conns.markHTTP(c) {
@@ -172,7 +179,8 @@ func (p *Port) routeHTTP(c *trackedConn) {
 	}})
 }
 
-// routePeernet hands a stream over. Before the cluster has formed there is nobody to take it.
+// routePeernet passes c to the peernet endpoint, and returns a result like route. It rejects c until the cluster
+// has formed, because there is no endpoint before that.
 func (p *Port) routePeernet(c *trackedConn) (rejectReason string) {
 	j := p.membership.Load()
 	if j == nil {
@@ -201,8 +209,7 @@ func (p *Port) Dial(ctx context.Context, node, addr string) (net.Conn, error) {
 	return p.conns.add(c), nil
 }
 
-// Close ends the port and every connection that came or went through it. It returns when that is
-// done, whoever was first to call it.
+// Close closes the port and all its incoming and outgoing connections. Every call waits until that is complete.
 func (p *Port) Close() {
 	p.closeOnce.Do(func() {
 		p.closed.Store(true)

@@ -15,14 +15,14 @@ var (
 	errTrailingData = fmt.Errorf("%w: trailing data", peernet.ErrFrame)
 )
 
-// The bodies of Raft's messages. A request has no raft.RPCHeader, since the receiver knows
-// the sender from the greeting. Unused and deprecated fields are not sent (such as
-// raft.Log.AppendedAt).
+// This file defines the bodies of Raft's messages. A request has no raft.RPCHeader, because the receiver knows the
+// sender from the handshake. Unused and deprecated fields, such as raft.Log.AppendedAt, are not sent. Sizes are in
+// bytes.
 //
-//	append   term, previous entry, its term, commit index: 8 bytes each; then each entry:
-//	  entry  index, term: 8 bytes each; type 1; length of data 4, of extensions 4; both
-//	vote     term, last entry, its term: 8 bytes each; flags 1
-//	answer   term, last entry: 8 bytes each; flags 1
+//	append    term 8, previous index 8, previous term 8, commit index 8; then for each entry:
+//	  entry   index 8, term 8, type 1, data length 4, extensions length 4, data, extensions
+//	vote      term 8, last index 8, last term 8, flags 1
+//	response  term 8, last index 8, flags 1
 
 const (
 	appendHeaderLen = 32
@@ -31,13 +31,14 @@ const (
 	responseLen     = 17
 )
 
-// Flags of votes and answers.
+// These flags appear in vote requests and in responses.
 const (
-	flagYes       = 1 << iota // success or granted; in a request: caused by a leadership transfer
-	flagNoBackoff             // raft.AppendEntriesResponse.NoRetryBackoff
+	// In a response, flagYes means success or a granted vote. In a vote request, it marks a leadership transfer.
+	flagYes       = 1 << iota
+	flagNoBackoff // raft.AppendEntriesResponse.NoRetryBackoff
 )
 
-// appendRequest is a raft.AppendEntriesRequest as a message.
+// appendRequest encodes a raft.AppendEntriesRequest as a peernet.Message.
 type appendRequest raft.AppendEntriesRequest
 
 func (r *appendRequest) Size() int {
@@ -82,6 +83,7 @@ func (v voteRequest) AppendTo(b []byte) []byte {
 	return append(appendUint64s(b, v.term, v.lastIndex, v.lastTerm), v.flags)
 }
 
+// response is the common wire form of the responses to all Raft requests.
 type response struct {
 	term, lastIndex uint64
 	flags           byte
@@ -92,7 +94,7 @@ func (a response) AppendTo(b []byte) []byte {
 	return append(appendUint64s(b, a.term, a.lastIndex), a.flags)
 }
 
-// flagIf returns f if set is true, else 0.
+// flagIf returns f if set is true, and 0 otherwise.
 func flagIf(set bool, f byte) byte {
 	if set {
 		return f
@@ -100,7 +102,7 @@ func flagIf(set bool, f byte) byte {
 	return 0
 }
 
-// toResponse converts Raft's response.
+// toResponse converts one of Raft's response types to the wire form.
 func toResponse(raftResponse any) response {
 	switch r := raftResponse.(type) {
 	case *raft.AppendEntriesResponse:
@@ -112,7 +114,7 @@ func toResponse(raftResponse any) response {
 	case *raft.InstallSnapshotResponse:
 		return response{r.Term, 0, flagIf(r.Success, flagYes)}
 	}
-	return response{} // a leadership transfer has an empty answer
+	return response{} // The response to TimeoutNow is empty.
 }
 
 // decoder decodes a message. After an error it returns zeros.
@@ -152,7 +154,7 @@ func (d *decoder) u8() byte {
 	return 0
 }
 
-// finish returns the first error, also if bytes are left over.
+// finish returns the decoding error, if any, or an error if bytes are left over.
 func (d *decoder) finish() error {
 	if d.err == nil && len(d.b) > 0 {
 		return errTrailingData
@@ -212,10 +214,13 @@ func (d *decoder) entries() []*raft.Log {
 }
 
 func (d *decoder) entry(l *raft.Log) {
-	l.Index, l.Term, l.Type = d.u64(), d.u64(), raft.LogType(d.u8())
-	data, extensions := d.u32(), d.u32()
-	l.Data = d.bytes(data)
-	if extensions > 0 {
-		l.Extensions = d.bytes(extensions)
+	l.Index = d.u64()
+	l.Term = d.u64()
+	l.Type = raft.LogType(d.u8())
+	dataLen := d.u32()
+	extensionsLen := d.u32()
+	l.Data = d.bytes(dataLen)
+	if extensionsLen > 0 {
+		l.Extensions = d.bytes(extensionsLen)
 	}
 }

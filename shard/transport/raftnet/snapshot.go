@@ -14,26 +14,28 @@ import (
 )
 
 const (
-	// snapshotBytesPerTimeout is how much of a received snapshot a follower must install within one Timeout.
+	// snapshotBytesPerTimeout scales the time that a follower has to install a snapshot. The leader waits one
+	// additional Config.Timeout for each such number of bytes.
 	snapshotBytesPerTimeout = 256 << 10
 
-	// snapshotBufferSize is how much of a snapshot is sent at a time.
+	// snapshotBufferSize is the size of the writes in which a snapshot is sent.
 	snapshotBufferSize = 64 << 10
 )
 
-// A snapshot's connection has one frame with the request, then the snapshot, and in the other
-// direction one frame with the answer:
+// A snapshot uses a dedicated connection. The leader sends one frame with the request, followed by the snapshot.
+// The follower sends one frame with the response. The body of the request is:
 //
-//	install  version, term, last entry, its term, index of the configuration, bytes of the
-//	         snapshot: 8 bytes each; the configuration to the end
+//	version 8, term 8, last index 8, last term 8, configuration index 8, snapshot size 8,
+//	then the configuration up to the end of the frame
 
-// installRequest is a message.
+// installRequest encodes a raft.InstallSnapshotRequest as a peernet.Message.
 type installRequest struct{ *raft.InstallSnapshotRequest }
 
 func (r installRequest) Size() int { return 48 + len(r.Configuration) }
 
 func (r installRequest) AppendTo(b []byte) []byte {
-	b = appendUint64s(b, uint64(r.SnapshotVersion), r.Term, r.LastLogIndex, r.LastLogTerm, r.ConfigurationIndex, uint64(r.InstallSnapshotRequest.Size))
+	b = appendUint64s(b, uint64(r.SnapshotVersion), r.Term, r.LastLogIndex, r.LastLogTerm)
+	b = appendUint64s(b, r.ConfigurationIndex, uint64(r.InstallSnapshotRequest.Size))
 	return append(b, r.Configuration...)
 }
 
@@ -51,7 +53,10 @@ func decodeInstall(body []byte, from raft.RPCHeader) (*raft.InstallSnapshotReque
 }
 
 // InstallSnapshot implements raft.Transport.
-func (t *Transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+func (t *Transport) InstallSnapshot(
+	id raft.ServerID, _ raft.ServerAddress,
+	req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
 	nc, err := t.net.endpoint.Open(t.ctx, string(id), peernet.Snapshots, t.shard)
 	if err != nil {
 		return err
@@ -90,7 +95,7 @@ func readResponse(r io.Reader) (response, error) {
 	return decodeResponse(body)
 }
 
-// idleTimeoutConn fails if no data moves for a while.
+// idleTimeoutConn is a connection on which each read and each write must complete within timeout.
 type idleTimeoutConn struct {
 	net.Conn
 	timeout time.Duration
@@ -110,14 +115,14 @@ func (c idleTimeoutConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// incomingSnapshot is an incoming snapshot.
+// incomingSnapshot is a snapshot that this node is receiving. Raft reads the data from it.
 type incomingSnapshot struct {
 	io.Reader
 	response chan raft.RPCResponse // buffered
-	done     chan struct{}         // closed after the answer
+	done     chan struct{}         // closed when installSnapshot returns
 }
 
-// wait waits for the answer, or until ctx ends.
+// wait blocks until the installation has finished or ctx ends.
 func (i *incomingSnapshot) wait(ctx context.Context) {
 	select {
 	case <-i.done:
@@ -125,7 +130,7 @@ func (i *incomingSnapshot) wait(ctx context.Context) {
 	}
 }
 
-// receiveSnapshot lets Raft install a snapshot, and sends the answer.
+// receiveSnapshot serves a snapshot connection. It lets Raft install the snapshot, and sends the response.
 func (n *Net) receiveSnapshot(nc net.Conn, from string, shard uint16) {
 	conn := idleTimeoutConn{nc, n.cfg.Timeout}
 	a, err := n.installSnapshot(nc, peernet.NewReader(conn), raft.ServerID(from), shard)
@@ -134,17 +139,18 @@ func (n *Net) receiveSnapshot(nc net.Conn, from string, shard uint16) {
 		n.cfg.Log.Info("snapshot not installed", "shard", shard, "from", from, "error", err)
 		frame = peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindRefusal}, peernet.Text(err.Error()))
 	}
-	_, _ = conn.Write(frame) // if this fails, the other side gets no answer
+	_, _ = conn.Write(frame) // If this write fails, the leader sees an error and retries.
 }
 
+// installSnapshot reads the request from r, queues it for the shard's Raft, and waits for Raft's response.
 func (n *Net) installSnapshot(nc net.Conn, r *peernet.Reader, from raft.ServerID, shard uint16) (response, error) {
 	t := n.transport(shard)
 	if t == nil {
 		return response{}, errNoReplica
 	}
-	stop := context.AfterFunc(t.ctx, func() { _ = nc.Close() }) // Raft may be reading
+	stop := context.AfterFunc(t.ctx, func() { _ = nc.Close() }) // unblocks Raft if it is reading the snapshot
 	defer stop()
-	_, body, _, err := r.Next() // streams have one kind only
+	_, body, _, err := r.Next() // The first frame is always KindInstallSnapshot.
 	if err != nil {
 		return response{}, err
 	}

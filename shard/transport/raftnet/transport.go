@@ -1,9 +1,9 @@
-// Package raftnet sends Raft's messages of all shards over the connections between nodes: it is a
-// raft.Transport per shard on top of package peernet. peernet itself does not depend on Raft.
+// Package raftnet sends the Raft messages of all shards over the connections between nodes. It provides one
+// raft.Transport per shard on top of package peernet, which does not depend on Raft.
 //
-// The reader of a connection decodes requests and puts them into their shard's queue, or refuses
-// them if it is full; it never blocks. One goroutine per shard passes requests to Raft, one at a
-// time, and sends the answers. Each snapshot has a connection of its own.
+// A connection's read loop decodes each request and adds it to the shard's queue. It never blocks, and rejects the
+// request if the queue is full. One goroutine per shard passes the requests to Raft, one at a time, and sends the
+// responses. Each snapshot uses a dedicated connection.
 package raftnet
 
 import (
@@ -21,13 +21,13 @@ import (
 
 // Config configures a Net.
 type Config struct {
-	Self   raft.ServerID // also its address in Raft, and its name in peernet
+	Self   raft.ServerID // also this node's Raft address and its name in peernet
 	Shards int
 	// Timeout limits a request. It must be longer than a follower's slowest write, or a slow disk
 	// would look like a broken connection.
 	Timeout time.Duration
-	// HeartbeatDelay is how long a heartbeat may wait to be sent with others, which halves what idle
-	// shards cost. It must be a small part of Raft's HeartbeatTimeout.
+	// HeartbeatDelay is how long a heartbeat may be held back to share a write with others. This halves the CPU
+	// cost of idle shards. The delay must be a small fraction of Raft's HeartbeatTimeout.
 	HeartbeatDelay time.Duration
 	Log            *slog.Logger
 }
@@ -57,12 +57,12 @@ func (n *Net) transport(shard uint16) *Transport {
 	return n.shards[shard].Load()
 }
 
-// maxQueuedRequests limits the requests waiting for a shard's Raft. Each leader sends at most three at a time
-// (a heartbeat, entries and a commit notice), and each candidate one.
+// maxQueuedRequests limits the requests that wait for a shard's Raft. Each leader sends at most three at a time (a
+// heartbeat, entries and a commit notice), and each candidate sends one.
 const maxQueuedRequests = 32
 
-// Sending entries without a connection fails as soon as there is one again, which is looked for every reconnectPollInterval,
-// or after reconnectTimeout.
+// While a follower is disconnected, a request with entries waits for up to reconnectTimeout before it fails, and
+// checks for a connection every reconnectPollInterval. See Transport.conn.
 const (
 	reconnectTimeout      = 10 * time.Second
 	reconnectPollInterval = 50 * time.Millisecond
@@ -74,7 +74,7 @@ var (
 	errNotANode  = errors.New("only nodes can participate in Raft")
 )
 
-// serve queues a request.
+// serve decodes an incoming Raft request and queues it for its shard.
 func (n *Net) serve(r peernet.Request) error {
 	if r.From.Peer() == "" {
 		return errNotANode
@@ -112,50 +112,48 @@ type Transport struct {
 	consumer  chan raft.RPC
 	filter    Gate
 	queue     chan incomingRequest
-	rpc       raft.RPC              // that Raft is handling
-	responses chan raft.RPCResponse // to it
-	ctx       context.Context       // ends with Close, or with the endpoint
+	rpc       raft.RPC              // the request that Raft is handling
+	responses chan raft.RPCResponse // receives Raft's response to rpc
+	ctx       context.Context       // canceled when the transport or the endpoint is closed
 	cancel    context.CancelFunc
 }
 
-// incomingRequest is an incoming request.
+// incomingRequest is a Raft request from another node that waits in a shard's queue.
 type incomingRequest struct {
 	command  any
 	from     *peernet.Conn
 	call     uint64
-	snapshot *incomingSnapshot // nil for other requests
+	snapshot *incomingSnapshot // nil unless the request installs a snapshot
 }
 
-// Gate can hold back requests of other nodes from Raft.
+// RPCFilter intercepts the requests of other nodes before Raft handles them, and can delay Raft's responses.
 type Gate interface {
-	// Check gets each request after Raft has finished the previous one. If it returns false, Raft
-	// does not get the request, and Check must have it answered. It may put another reader in place
-	// of a snapshot's.
+	// Check is called for each request, after Raft has finished the previous one. If it returns false, Raft does
+	// not receive the request, and Check must arrange for the response. Check may replace the reader of a snapshot.
 	Check(*raft.RPC) bool
-	// Settle is called after Raft has answered. The answer is sent when Settle returns nil, and
-	// dropped after an error.
+	// WaitSynced is called after a successful response to any request but a snapshot, and before that response is
+	// sent. If it returns an error, the request is rejected with that error instead.
 	Settle() error
 }
 
-// Transport opens the transport of a shard, which passes requests to Raft through out. g may be
-// nil.
-func (n *Net) Transport(shard uint16, out chan raft.RPC, g Gate) *Transport {
+// Transport returns a new transport for a shard, which passes incoming requests to Raft through out. The filter may
+// be nil. The caller must call Run.
+func (n *Net) Transport(shard uint16, out chan raft.RPC, filter Gate) *Transport {
 	t := &Transport{
-		net: n, shard: shard, consumer: out, filter: g,
+		net: n, shard: shard, consumer: out, filter: filter,
 		queue: make(chan incomingRequest, maxQueuedRequests), responses: make(chan raft.RPCResponse, 1),
 	}
 	t.ctx, t.cancel = context.WithCancel(n.endpoint.Context())
 	return t
 }
 
-// Close implements raft.WithClose. It cancels Raft's own requests, for which its shutdown would
-// wait.
+// Close implements raft.WithClose. It cancels the outgoing requests, which would otherwise delay Raft's shutdown.
 func (t *Transport) Close() error {
 	t.cancel()
 	return nil
 }
 
-// tryEnqueue queues a request, unless the queue is full.
+// tryEnqueue queues a request. It returns false if the queue is full.
 func (t *Transport) tryEnqueue(r incomingRequest) bool {
 	select {
 	case t.queue <- r:
@@ -165,11 +163,10 @@ func (t *Transport) tryEnqueue(r incomingRequest) bool {
 	}
 }
 
-// Run passes requests to Raft one after the other and sends its answers, until the transport is
-// closed.
+// Run passes the incoming requests to Raft one at a time and sends the responses, until the transport is closed.
 func (t *Transport) Run() {
-	at := &t.net.shards[t.shard]
-	at.Store(t)
+	slot := &t.net.shards[t.shard]
+	slot.Store(t)
 	for t.ctx.Err() == nil {
 		select {
 		case r := <-t.queue:
@@ -177,13 +174,13 @@ func (t *Transport) Run() {
 		case <-t.ctx.Done():
 		}
 	}
-	at.CompareAndSwap(t, nil)
+	slot.CompareAndSwap(t, nil)
 	for len(t.queue) > 0 {
 		t.respond(<-t.queue, raft.RPCResponse{Error: errNoReplica})
 	}
 }
 
-// handle lets Raft answer a request.
+// handle passes a request through the filter to Raft, and sends the response.
 func (t *Transport) handle(r incomingRequest) {
 	t.rpc = raft.RPC{Command: r.command, RespChan: t.responses}
 	if r.snapshot != nil {
@@ -196,7 +193,7 @@ func (t *Transport) handle(r incomingRequest) {
 		case <-t.ctx.Done():
 		}
 	}
-	if r.snapshot != nil { // receiveSnapshot sends this answer
+	if r.snapshot != nil { // receiveSnapshot sends the response to a snapshot.
 		if passed {
 			r.snapshot.wait(t.ctx)
 		}
@@ -215,7 +212,7 @@ func (t *Transport) handle(r incomingRequest) {
 
 func (t *Transport) respond(r incomingRequest, a raft.RPCResponse) {
 	switch {
-	case r.snapshot != nil: // receiveSnapshot stops with the transport
+	case r.snapshot != nil: // receiveSnapshot returns by itself when the transport closes.
 	case a.Error != nil:
 		r.from.Refuse(r.call, a.Error)
 	default:
@@ -223,13 +220,13 @@ func (t *Transport) respond(r incomingRequest, a raft.RPCResponse) {
 	}
 }
 
-// pendingCall is a request of this node's Raft.
+// pendingCall receives the response to an outgoing Raft request.
 type pendingCall struct {
 	response response
 	done     chan error // buffered
 }
 
-// Answered implements peernet.Caller.
+// HandleResponse implements peernet.ResponseHandler.
 func (c *pendingCall) Answered(body []byte, err error) {
 	if err == nil {
 		c.response, err = decodeResponse(body)
@@ -237,9 +234,12 @@ func (c *pendingCall) Answered(body []byte, err error) {
 	c.done <- err
 }
 
-// conn returns the connection to a server. If there is none it fails, with wait not before there is one again:
-// Raft pauses for twice as long after each failure, up to ten seconds, and a replica that is back would get no
-// entries for as long. What was to be sent may be outdated by then, so Raft has to ask anew.
+// conn returns the connection to a server, or an error if there is none.
+//
+// If wait is true, conn delays that error until the server has reconnected or reconnectTimeout has passed. Raft
+// doubles its pause after each failure, up to ten seconds, so without the delay a replica that has returned would
+// receive no entries for that long. The call still fails after a reconnect, because the request may be outdated by
+// then and Raft must build a new one.
 func (t *Transport) conn(id raft.ServerID, wait bool) (*peernet.Conn, error) {
 	peer := t.net.endpoint.Peer(string(id))
 	c, err := peer.Conn(t.ctx)
@@ -248,20 +248,23 @@ func (t *Transport) conn(id raft.ServerID, wait bool) (*peernet.Conn, error) {
 	}
 	waitCtx, cancel := context.WithTimeout(t.ctx, reconnectTimeout)
 	defer cancel()
-	for retryErr := err; retryErr != nil && sleep.For(waitCtx, reconnectPollInterval); {
-		_, retryErr = peer.Conn(t.ctx)
+	for sleep.For(waitCtx, reconnectPollInterval) {
+		if _, retryErr := peer.Conn(t.ctx); retryErr == nil {
+			break
+		}
 	}
 	return nil, err
 }
 
-// roundTrip sends a request of this node's Raft and waits for the answer.
+// roundTrip sends a Raft request to a server and waits for the response.
 func (t *Transport) roundTrip(id raft.ServerID, k peernet.Kind, m peernet.Message) (response, error) {
-	r, entries := m.(*appendRequest)
+	r, isAppend := m.(*appendRequest)
+	isHeartbeat := isAppend && r.isHeartbeat()
 	delay := time.Duration(0)
-	if entries && r.isHeartbeat() {
-		entries, delay = false, t.net.cfg.HeartbeatDelay
+	if isHeartbeat {
+		delay = t.net.cfg.HeartbeatDelay
 	}
-	conn, err := t.conn(id, entries)
+	conn, err := t.conn(id, isAppend && !isHeartbeat)
 	if err != nil {
 		return response{}, err
 	}
@@ -293,35 +296,45 @@ func (*Transport) DecodePeer(b []byte) raft.ServerAddress { return raft.ServerAd
 // main loop like other requests.
 func (*Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// AppendEntriesPipeline implements raft.Transport; see Transport.
+// AppendEntriesPipeline implements raft.Transport. Pipelining is not supported, for the reasons given at Transport.
 func (*Transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
 // AppendEntries implements raft.Transport.
-func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *Transport) AppendEntries(
+	id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	a, err := t.roundTrip(id, peernet.KindAppend, (*appendRequest)(req))
 	resp.Term, resp.LastLog = a.term, a.lastIndex
-	resp.Success, resp.NoRetryBackoff = a.flags&flagYes != 0, a.flags&flagNoBackoff != 0
+	resp.Success = a.flags&flagYes != 0
+	resp.NoRetryBackoff = a.flags&flagNoBackoff != 0
 	return err
 }
 
 // RequestVote implements raft.Transport.
-func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	a, err := t.roundTrip(id, peernet.KindVote, voteRequest{req.Term, req.LastLogIndex, req.LastLogTerm, flagIf(req.LeadershipTransfer, flagYes)})
+func (t *Transport) RequestVote(
+	id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
+	request := voteRequest{req.Term, req.LastLogIndex, req.LastLogTerm, flagIf(req.LeadershipTransfer, flagYes)}
+	a, err := t.roundTrip(id, peernet.KindVote, request)
 	resp.Term, resp.Granted = a.term, a.flags&flagYes != 0
 	return err
 }
 
 // RequestPreVote implements raft.WithPreVote.
-func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t *Transport) RequestPreVote(
+	id raft.ServerID, _ raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
 	a, err := t.roundTrip(id, peernet.KindPreVote, voteRequest{req.Term, req.LastLogIndex, req.LastLogTerm, 0})
 	resp.Term, resp.Granted = a.term, a.flags&flagYes != 0
 	return err
 }
 
 // TimeoutNow implements raft.Transport.
-func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.TimeoutNowRequest, _ *raft.TimeoutNowResponse) error {
+func (t *Transport) TimeoutNow(
+	id raft.ServerID, _ raft.ServerAddress, _ *raft.TimeoutNowRequest, _ *raft.TimeoutNowResponse,
+) error {
 	_, err := t.roundTrip(id, peernet.KindTakeOver, peernet.Text(""))
 	return err
 }
