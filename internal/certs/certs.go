@@ -96,7 +96,7 @@ func (c *Certs) Plain() bool { return c != nil && c.allowPlaintext }
 // EarliestExpiry returns the time at which the first of the certificates expires.
 func (c *Certs) Ends() time.Time { return c.current.Load().earliestExpiry }
 
-// ErrExpired tells the operator what to do about an error for which IsExpiredError returns true.
+// ErrExpired carries the advice for an error for which IsExpiredError returns true.
 var ErrEnded = errors.New("a certificate has expired, or this machine's clock is wrong: create new certificates with stockade certs create, and copy them to each machine")
 
 // IsExpiredError reports whether err was caused by an expired certificate.

@@ -30,8 +30,8 @@ func check(t testing.TB, err error) {
 	}
 }
 
-// newCluster makes an authority with certificates for nodes a and b, and a router r.
-func newCluster(t *testing.T) *Authority {
+// newTestAuthority creates a CA with certificates for the nodes a and b, the router r, and AnyNode.
+func newTestAuthority(t *testing.T) *Authority {
 	t.Helper()
 	a, err := OpenAuthority(filepath.Join(t.TempDir(), "certs"))
 	check(t, err)
@@ -42,31 +42,32 @@ func newCluster(t *testing.T) *Authority {
 	return a
 }
 
-func open(t *testing.T, a *Authority, member string) *Certs {
+func openMember(t *testing.T, a *Authority, member string) *Certs {
 	t.Helper()
 	c, err := Open(filepath.Join(a.dir, member), false)
 	check(t, err)
 	return c
 }
 
-// port is a listener that serves connections until the test ends, and knows why others were refused.
-type port struct {
-	net     *memnet.Network
-	mu      sync.Mutex
-	refused []error
-	came    chan net.Conn
+// testPort is a TLS listener on an in-memory network that records the accepted connections and the rejection
+// reasons.
+type testPort struct {
+	net        *memnet.Network
+	mu         sync.Mutex
+	rejections []error
+	accepted   chan net.Conn
 }
 
-// listen opens the port "b" with certificates.
-func listen(t *testing.T, c *Certs, k Kind) (p *port, shut func()) {
+// listen opens a port at the address "b" that uses the certificates c.
+func listen(t *testing.T, c *Certs, k Kind) (p *testPort, shut func()) {
 	t.Helper()
-	p = &port{net: memnet.New(), came: make(chan net.Conn, 1)}
+	p = &testPort{net: memnet.New(), accepted: make(chan net.Conn, 1)}
 	below, err := p.net.Host("b").Listen("b")
 	check(t, err)
 	l := c.Listen(below, k, func(_ net.Addr, why error) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.refused = append(p.refused, why)
+		p.rejections = append(p.rejections, why)
 	})
 	var done sync.WaitGroup
 	done.Go(func() {
@@ -75,79 +76,81 @@ func listen(t *testing.T, c *Certs, k Kind) (p *port, shut func()) {
 			if err != nil {
 				return
 			}
-			p.came <- c
+			p.accepted <- c
 		}
 	})
 	return p, func() { check(t, l.Close()); done.Wait() }
 }
 
-func (p *port) dial(t *testing.T) net.Conn {
+func (p *testPort) dial(t *testing.T) net.Conn {
 	t.Helper()
 	c, err := p.net.Host("x").Dial(t.Context(), "", "b")
 	check(t, err)
 	return c
 }
 
-// meets connects to the port as a member, and gives both ends, or the first error of one side.
-func (p *port) meets(t *testing.T, from *Certs, node string) (near, far net.Conn, err error) {
+// connect dials the port with the certificates from, and expects the given node there. It returns both ends of the
+// connection, or the first error of either side.
+func (p *testPort) connect(t *testing.T, from *Certs, node string) (near, far net.Conn, err error) {
 	t.Helper()
 	if near, err = from.Secure(t.Context(), p.dial(t), node); err != nil {
 		return nil, nil, err
 	}
-	refused := make(chan error, 1)
-	go func(near net.Conn) { // the server's refusal comes after the client's handshake
+	readErr := make(chan error, 1)
+	go func(near net.Conn) { // The server's rejection arrives only after the client's handshake.
 		_, err := io.ReadFull(near, make([]byte, 1))
-		refused <- err
+		readErr <- err
 	}(near)
 	select {
-	case far = <-p.came:
+	case far = <-p.accepted:
 		_, err = far.Write([]byte{1})
-		return near, far, errors.Join(err, <-refused)
-	case err = <-refused:
+		return near, far, errors.Join(err, <-readErr)
+	case err = <-readErr:
 		return nil, nil, err
 	}
 }
 
-// TestWhoIsLetIn has members connect to the peer port of node b, for a name.
-func TestWhoIsLetIn(t *testing.T) {
+// TestPeerPortAuthentication connects to the peer port of node b with various certificates and expected node names.
+func TestPeerPortAuthentication(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		ours, others := newCluster(t), newCluster(t)
+		ours, others := newTestAuthority(t), newTestAuthority(t)
 		short, err := ours.Make(Member{Name: "short"}, time.Hour)
 		check(t, err)
-		ended, err := Open(short, false)
+		expired, err := Open(short, false)
 		check(t, err)
 		time.Sleep(2 * time.Hour)
-		p, shut := listen(t, open(t, ours, "b"), Peers)
+		p, shut := listen(t, openMember(t, ours, "b"), Peers)
 		defer shut()
 		for _, tt := range []struct {
 			who   string
 			from  *Certs
 			to    string
-			is    string // as what it may greet
+			is    string // a node name that CheckNode must accept
 			isNot string
-			wrong string // what the error says
+			wrong string // expected substring of the error
 		}{
-			{who: "a node", from: open(t, ours, "a"), to: "b", is: "a", isNot: "b"},
-			{who: "a router", from: open(t, ours, "r"), to: "b", isNot: "r"},
-			{who: "a member of a set", from: open(t, ours, anyNodeDir), to: "b", is: "c", isNot: ""},
-			{who: "a node that looks for another one", from: open(t, ours, "a"), to: "c", wrong: "is node c"},
-			{who: "a node that looks for a router", from: open(t, ours, "a"), to: "r", wrong: "is node r"},
-			{who: "a node of another cluster", from: open(t, others, "a"), to: "b", wrong: "unknown authority"},
-			{who: "an ended certificate", from: ended, to: "b", wrong: "expired certificate"},
+			{who: "a node", from: openMember(t, ours, "a"), to: "b", is: "a", isNot: "b"},
+			{who: "a router", from: openMember(t, ours, "r"), to: "b", isNot: "r"},
+			{who: "a node with the wildcard certificate", from: openMember(t, ours, anyNodeDir), to: "b", is: "c", isNot: ""},
+			{who: "a node that expects a different node", from: openMember(t, ours, "a"), to: "c", wrong: "is node c"},
+			{who: "a node that expects a router's name", from: openMember(t, ours, "a"), to: "r", wrong: "is node r"},
+			{who: "a node of another cluster", from: openMember(t, others, "a"), to: "b", wrong: "unknown authority"},
+			{who: "an expired certificate", from: expired, to: "b", wrong: "expired certificate"},
 		} {
-			near, far, err := p.meets(t, tt.from, tt.to)
+			near, far, err := p.connect(t, tt.from, tt.to)
 			if tt.wrong != "" {
 				if err == nil || !strings.Contains(err.Error(), tt.wrong) {
-					t.Errorf("%s: %v, want %q", tt.who, err, tt.wrong)
+					t.Errorf("%s: connect returned %v, want an error containing %q", tt.who, err, tt.wrong)
 				}
 				continue
 			}
 			if err != nil {
-				t.Errorf("%s: %v", tt.who, err)
+				t.Errorf("%s: connect returned %v, want success", tt.who, err)
 				continue
 			}
 			if tt.is != "" && CheckNode(far, tt.is) != nil || CheckNode(far, tt.isNot) == nil {
-				t.Errorf("%s: as %q: %v, as %q: %v", tt.who, tt.is, CheckNode(far, tt.is), tt.isNot, CheckNode(far, tt.isNot))
+				t.Errorf("%s: CheckNode(%q) returned %v, want nil; CheckNode(%q) returned %v, want an error",
+					tt.who, tt.is, CheckNode(far, tt.is), tt.isNot, CheckNode(far, tt.isNot))
 			}
 			_ = near.Close()
 			_ = far.Close()
@@ -155,16 +158,16 @@ func TestWhoIsLetIn(t *testing.T) {
 	})
 }
 
-// TestClients has programs with and without certificates use an HTTP port.
-func TestClients(t *testing.T) {
+// TestHTTPPortClients connects to an HTTP port with and without client certificates.
+func TestHTTPPortClients(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		ours, others := newCluster(t), newCluster(t)
+		ours, others := newTestAuthority(t), newTestAuthority(t)
 		short, err := ours.Make(Member{Name: "short"}, time.Hour)
 		check(t, err)
 		time.Sleep(2 * time.Hour)
-		p, shut := listen(t, open(t, ours, "b"), HTTP)
+		p, shut := listen(t, openMember(t, ours, "b"), HTTP)
 		defer shut()
-		ended, err := ForClient(short)
+		expired, err := ForClient(short)
 		check(t, err)
 		onlyAuthority, err := ForClient(ours.dir) // a directory without a certificate
 		check(t, err)
@@ -172,7 +175,7 @@ func TestClients(t *testing.T) {
 		check(t, err)
 		foreign, err := ForClient(filepath.Join(others.dir, "a"))
 		check(t, err)
-		mixed := foreign.Clone() // trusts the port, which does not know its certificate
+		mixed := foreign.Clone() // trusts the server, but has a certificate from another CA
 		mixed.RootCAs = onlyAuthority.RootCAs
 		mixed.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &foreign.Certificates[0], nil }
 		for _, tt := range []struct {
@@ -180,7 +183,13 @@ func TestClients(t *testing.T) {
 			with     *tls.Config
 			works    bool
 			verified int
-		}{{"with the authority", onlyAuthority, true, 0}, {"a member", member, true, 1}, {"without the authority", foreign, false, 0}, {"with a foreign certificate", mixed, false, 0}, {"with an ended certificate", ended, false, 0}} {
+		}{
+			{"only the CA", onlyAuthority, true, 0},
+			{"a member", member, true, 1},
+			{"without the CA", foreign, false, 0},
+			{"a certificate from another CA", mixed, false, 0},
+			{"an expired certificate", expired, false, 0},
+		} {
 			with := tt.with.Clone()
 			with.ServerName = "localhost"
 			c := tls.Client(p.dial(t), with)
@@ -189,12 +198,12 @@ func TestClients(t *testing.T) {
 				_, err = c.Read(make([]byte, 1))
 			}
 			if (err == nil) != tt.works {
-				t.Errorf("%s: %v", tt.who, err)
+				t.Errorf("%s: the connection returned %v, want success = %v", tt.who, err, tt.works)
 			}
 			if tt.works {
-				far := (<-p.came).(*tls.Conn)
+				far := (<-p.accepted).(*tls.Conn)
 				if n := len(far.ConnectionState().VerifiedChains); n != tt.verified {
-					t.Errorf("%s: %d verified chains", tt.who, n)
+					t.Errorf("%s: got %d verified chains, want %d", tt.who, n, tt.verified)
 				}
 				_ = far.Close()
 			}
@@ -203,74 +212,77 @@ func TestClients(t *testing.T) {
 	})
 }
 
-// TestStrangersKeepNobodyOut: thousands of connections say nothing, and one speaks no TLS. When there are too
-// many, the next ones are closed at once.
-func TestStrangersKeepNobodyOut(t *testing.T) {
+// TestIdleClientsDoNotBlockOthers opens thousands of idle connections and one without TLS, and checks that a node
+// can still connect. Beyond the handshake limit, connections are closed immediately.
+func TestIdleClientsDoNotBlockOthers(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		a := newCluster(t)
-		p, shut := listen(t, open(t, a, "b"), HTTP)
+		a := newTestAuthority(t)
+		p, shut := listen(t, openMember(t, a, "b"), HTTP)
 		defer shut()
-		var strangers []net.Conn
+		var idleConns []net.Conn
 		for range maxPendingHandshakes - 1 {
-			strangers = append(strangers, p.dial(t))
+			idleConns = append(idleConns, p.dial(t))
 		}
 		began := time.Now()
-		near, far, err := p.meets(t, open(t, a, "a"), "b")
+		near, far, err := p.connect(t, openMember(t, a, "a"), "b")
 		check(t, err)
 		if d := time.Since(began); d != 0 {
-			t.Errorf("a node was let in after %v", d)
+			t.Errorf("a node connected after %v, want no delay", d)
 		}
-		_, _ = far.(*tls.Conn).NetConn().Close(), near.Close() // nobody would read a goodbye
+		// Skip the TLS close alert, which the other end would not read.
+		_, _ = far.(*tls.Conn).NetConn().Close(), near.Close()
 		plain := p.dial(t)
 		go func() { _, _ = io.WriteString(plain, "GET / HTTP/1.1\r\nHost: b\r\n\r\n") }()
-		answer, err := http.ReadResponse(bufio.NewReader(plain), nil)
+		response, err := http.ReadResponse(bufio.NewReader(plain), nil)
 		check(t, err)
-		if answer.StatusCode != http.StatusBadRequest {
-			t.Errorf("plain HTTP is answered with %s", answer.Status)
+		if response.StatusCode != http.StatusBadRequest {
+			t.Errorf("plain HTTP returned %s, want 400", response.Status)
 		}
-		synctest.Wait() // until its place is free
-		strangers = append(strangers, p.dial(t), p.dial(t))
-		for _, c := range strangers {
+		synctest.Wait() // until its handshake slot is free
+		idleConns = append(idleConns, p.dial(t), p.dial(t))
+		for _, c := range idleConns {
 			_, _ = io.Copy(io.Discard, c) // until it is closed
 		}
 		if d := time.Since(began); d != handshakeTimeout {
-			t.Errorf("the silent ones were closed after %v", d)
+			t.Errorf("the idle connections were closed after %v, want %v", d, handshakeTimeout)
 		}
 		synctest.Wait() // until all are counted
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		count := make(map[error]int)
-		for _, why := range p.refused {
+		for _, why := range p.rejections {
 			count[why]++
 		}
-		if count[ErrSilent] != maxPendingHandshakes || count[ErrBusy] != 1 || len(p.refused) != maxPendingHandshakes+2 {
-			t.Errorf("%d refused, %d for silence, %d because of too many", len(p.refused), count[ErrSilent], count[ErrBusy])
+		if count[ErrSilent] != maxPendingHandshakes || count[ErrBusy] != 1 || len(p.rejections) != maxPendingHandshakes+2 {
+			t.Errorf("got %d rejections, %d as idle and %d as too many, want %d, %d and 1",
+				len(p.rejections), count[ErrSilent], count[ErrBusy], maxPendingHandshakes+2, maxPendingHandshakes)
 		}
 	})
 }
 
-// taped is a connection that keeps what was sent.
-type taped struct {
+// recordingConn is a connection that records the data written to it.
+type recordingConn struct {
 	net.Conn
 	sent bytes.Buffer
 }
 
 // Write implements net.Conn.
-func (c *taped) Write(b []byte) (int, error) {
+func (c *recordingConn) Write(b []byte) (int, error) {
 	c.sent.Write(b)
 	return c.Conn.Write(b)
 }
 
-// TestGarbage: what is no handshake is refused, and counted, and so is a good one that was recorded.
-func TestGarbage(t *testing.T) {
+// TestInvalidHandshakesAreRejected checks that malformed handshakes, and the replay of a valid one, are rejected
+// and reported.
+func TestInvalidHandshakesAreRejected(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		a := newCluster(t)
+		a := newTestAuthority(t)
 		for _, kind := range []Kind{Peers, HTTP} {
-			p, shut := listen(t, open(t, a, "b"), kind)
-			tape := &taped{Conn: p.dial(t)}
-			good, err := open(t, a, "a").Secure(t.Context(), tape, "b")
+			p, shut := listen(t, openMember(t, a, "b"), kind)
+			tape := &recordingConn{Conn: p.dial(t)}
+			good, err := openMember(t, a, "a").Secure(t.Context(), tape, "b")
 			check(t, err)
-			far := <-p.came
+			far := <-p.accepted
 			go func() { _, _ = io.WriteString(good, "sell me one") }()
 			_, err = far.Read(make([]byte, 64))
 			check(t, err)
@@ -288,8 +300,8 @@ func TestGarbage(t *testing.T) {
 				_, _ = io.Copy(io.Discard, c) // until it is closed
 				_ = c.Close()
 				p.mu.Lock()
-				if len(p.refused) != i+1 || errors.Is(p.refused[i], ErrSilent) {
-					t.Errorf("port %d, %q: %v", kind, sent[:9], p.refused)
+				if len(p.rejections) != i+1 || errors.Is(p.rejections[i], ErrSilent) {
+					t.Errorf("port %d, %q: got rejections %v, want %d, the last for an invalid handshake", kind, sent[:9], p.rejections, i+1)
 				}
 				p.mu.Unlock()
 			}
@@ -298,24 +310,24 @@ func TestGarbage(t *testing.T) {
 	})
 }
 
-// TestAuthorityChanges changes the authority in the three steps of an operator, while node a, whose files
-// come last, goes on.
-func TestAuthorityChanges(t *testing.T) {
+// TestCARotation replaces the CA in the three steps that an operator takes. Node a reloads its files last in each
+// step, and must be able to connect throughout.
+func TestCARotation(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		ca := newCluster(t)
-		a, b := open(t, ca, "a"), open(t, ca, "b")
-		first := open(t, ca, "a") // never read again
+		ca := newTestAuthority(t)
+		a, b := openMember(t, ca, "a"), openMember(t, ca, "b")
+		first := openMember(t, ca, "a") // never reloaded
 		p, shut := listen(t, b, Peers)
 		defer shut()
 		works := func(from *Certs) bool {
-			near, far, err := p.meets(t, from, "b")
+			near, far, err := p.connect(t, from, "b")
 			if err == nil {
 				_, _ = near.Close(), far.Close()
 			}
 			return err == nil
 		}
 		if err := ca.Renew(); err != nil || ca.Forget() == nil {
-			t.Errorf("renewed: %v; the old authority could be forgotten while it is in use", err)
+			t.Errorf("Renew returned %v, want nil and then an error from distrusting the old CA, which is in use", err)
 		}
 		for _, step := range []func() error{
 			func() error { return nil },
@@ -331,10 +343,10 @@ func TestAuthorityChanges(t *testing.T) {
 			check(t, step())
 			for _, c := range []*Certs{b, a} {
 				if changed, err := c.Reload(); err != nil || !changed {
-					t.Errorf("read again: %v, %v", changed, err)
+					t.Errorf("Reload returned %v, %v, want true, nil", changed, err)
 				}
 				if !works(a) {
-					t.Error("a does not reach b")
+					t.Error("a cannot connect to b during the rotation")
 				}
 			}
 		}
@@ -342,56 +354,57 @@ func TestAuthorityChanges(t *testing.T) {
 			t.Error("the old authority is still trusted")
 		}
 		if changed, err := a.Reload(); changed || err != nil {
-			t.Errorf("read again without a change: %v, %v", changed, err)
+			t.Errorf("Reload of unchanged files returned %v, %v, want false, nil", changed, err)
 		}
 	})
 }
 
-// TestHalfWritten: files that don't fit change nothing.
-func TestHalfWritten(t *testing.T) {
-	ca := newCluster(t)
-	a, dir := open(t, ca, "a"), filepath.Join(ca.dir, "a")
+// TestInvalidFilesAreRejected checks that inconsistent or unsafe files cause errors, and do not replace the loaded
+// certificates.
+func TestInvalidFilesAreRejected(t *testing.T) {
+	ca := newTestAuthority(t)
+	a, dir := openMember(t, ca, "a"), filepath.Join(ca.dir, "a")
 	ends := a.Ends()
 	key, err := os.ReadFile(filepath.Join(ca.dir, "b", keyFile))
 	check(t, err)
 	check(t, os.WriteFile(filepath.Join(dir, keyFile), key, 0o600))
 	if changed, err := a.Reload(); changed || err == nil || a.Ends() != ends {
-		t.Errorf("with the key of b: %v, %v", changed, err)
+		t.Errorf("Reload with the key of b returned %v, %v, want an error and no change", changed, err)
 	}
 	check(t, os.Chmod(filepath.Join(dir, keyFile), 0o644))
 	if _, err := Open(dir, false); !errors.Is(err, errWorldReadable) {
-		t.Errorf("with a key that everybody can read: %v", err)
+		t.Errorf("Open with a world-readable key returned %v, want errWorldReadable", err)
 	}
 	if _, err := Open(ca.dir, false); err == nil || !strings.Contains(err.Error(), certFile+" is missing") {
-		t.Errorf("with the directory of the authority: %v", err)
+		t.Errorf("Open of the CA's directory returned %v, want an error about the missing certificate", err)
 	}
 	check(t, os.Remove(filepath.Join(ca.dir, authorityKeyFile)))
 	if _, err := OpenAuthority(ca.dir); err == nil {
-		t.Error("without its key, the authority was replaced")
+		t.Error("OpenAuthority succeeded without the CA's key, want an error")
 	}
 }
 
-// TestBoth: while a cluster changes, a port takes connections with and without TLS, and a node without it
-// is told from one that has the wrong certificate.
-func TestBoth(t *testing.T) {
+// TestMigrationToTLS checks that a port that allows plaintext accepts connections with and without TLS. It also
+// checks that a dialer distinguishes a node without TLS from a node with the wrong certificate.
+func TestMigrationToTLS(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		ca := newCluster(t)
+		ca := newTestAuthority(t)
 		both, err := Open(filepath.Join(ca.dir, "b"), true)
 		check(t, err)
 		p, shut := listen(t, both, Peers)
 		defer shut()
-		near, far, err := p.meets(t, open(t, ca, "a"), "b")
+		near, far, err := p.connect(t, openMember(t, ca, "a"), "b")
 		check(t, err)
 		if Unproven(far) {
-			t.Error("a node with a certificate has proven nothing")
+			t.Error("a node with a certificate counts as unauthenticated")
 		}
 		_, _ = near.Close(), far.Close()
 		plain := p.dial(t)
 		go func() { _, _ = io.WriteString(plain, "STKD") }()
-		far = <-p.came
+		far = <-p.accepted
 		got := make([]byte, 4)
 		if _, err := io.ReadFull(far, got); err != nil || string(got) != "STKD" || CheckNode(far, "a") != nil || !Unproven(far) {
-			t.Errorf("without TLS: %q, %v, %v", got, err, CheckNode(far, "a"))
+			t.Errorf("without TLS: read %q, %v and CheckNode returned %v, want STKD on an unauthenticated connection", got, err, CheckNode(far, "a"))
 		}
 		_, _ = plain.Close(), far.Close()
 
@@ -406,10 +419,10 @@ func TestBoth(t *testing.T) {
 		c, err := p.net.Host("b").Dial(context.Background(), "old", "old")
 		check(t, err)
 		if _, err := both.Secure(t.Context(), c, "old"); !errors.Is(err, ErrPlain) {
-			t.Errorf("a node without TLS: %v", err)
+			t.Errorf("the handshake with a node without TLS returned %v, want %v", err, ErrPlain)
 		}
-		if _, _, err := p.meets(t, both, "c"); err == nil || errors.Is(err, ErrPlain) {
-			t.Errorf("a node with another name: %v", err)
+		if _, _, err := p.connect(t, both, "c"); err == nil || errors.Is(err, ErrPlain) {
+			t.Errorf("the handshake with the wrong node returned %v, want a verification error", err)
 		}
 	})
 }

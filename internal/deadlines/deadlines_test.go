@@ -10,9 +10,8 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// TestEntriesExpireEachOnce adds entries with deadlines in random order, and
-// checks when they expire.
-func TestEntriesExpireEachOnce(t *testing.T) {
+// TestEachEntryExpiresOnce adds entries with unordered deadlines, and checks when they expire.
+func TestEachEntryExpiresOnce(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		start := time.Now()
 		var mu sync.Mutex // guards p, as its owner's would
@@ -28,7 +27,7 @@ func TestEntriesExpireEachOnce(t *testing.T) {
 			p.Add(uint64(i), start.Add(time.Duration(ms)*time.Millisecond), ms)
 		}
 		if v, ok := p.Take(4); !ok || v != 30 {
-			t.Errorf("take: %v %v", v, ok)
+			t.Errorf("Take returned %v, %v, want 30, true", v, ok)
 		}
 		if _, ok := p.Take(4); ok {
 			t.Error("an entry was taken twice")
@@ -40,13 +39,14 @@ func TestEntriesExpireEachOnce(t *testing.T) {
 			now := int(time.Since(start) / time.Millisecond)
 			for _, ms := range due {
 				if now < ms || now > ms+2*int(SweepInterval/time.Millisecond) {
-					t.Errorf("the entry of %d ms came at %d ms", ms, now)
+					t.Errorf("the entry due at %d ms expired at %d ms, want within two sweep intervals", ms, now)
 				}
 			}
 			got = append(got, due...)
 		}
-		if slices.Sort(got); !slices.Equal(got, []int{10, 11, 50, 2000}) {
-			t.Errorf("got %v", got)
+		slices.Sort(got)
+		if want := []int{10, 11, 50, 2000}; !slices.Equal(got, want) {
+			t.Errorf("the expired entries are %v, want %v", got, want)
 		}
 	})
 }
@@ -57,7 +57,7 @@ func TestClearStopsTheTimer(t *testing.T) {
 		p := New[int](func() { fired = true })
 		p.Add(1, time.Now().Add(time.Second), 7)
 		if got := p.Clear(); !slices.Equal(got, []int{7}) {
-			t.Errorf("got %v", got)
+			t.Errorf("Clear returned %v, want [7]", got)
 		}
 		<-time.After(time.Minute)
 		synctest.Wait()

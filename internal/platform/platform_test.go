@@ -16,13 +16,14 @@ func open(t *testing.T, path string) *os.File {
 	return f
 }
 
-// TestLocks also reads a file that is locked, as stockade tells who uses a data directory.
+// TestLocks checks exclusive and shared locks. It also reads a locked file, as stockade does to report which
+// process uses a data directory.
 func TestLocks(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "lock")
 	try := func(lock func(*os.File) (bool, error), f *os.File, want bool) {
 		t.Helper()
 		if free, err := lock(f); err != nil || free != want {
-			t.Errorf("free is %v, want %v; error %v", free, want, err)
+			t.Errorf("locking returned %v, %v, want %v, nil", free, err, want)
 		}
 	}
 	first, second, third := open(t, path), open(t, path), open(t, path)
@@ -33,7 +34,7 @@ func TestLocks(t *testing.T) {
 		t.Error(err)
 	}
 	if text, err := os.ReadFile(path); err != nil || string(text) != "who" {
-		t.Errorf("it has %q, %v", text, err)
+		t.Errorf("reading the locked file returned %q, %v, want %q", text, err, "who")
 	}
 	first.Close()
 	try(TryRLock, second, true)

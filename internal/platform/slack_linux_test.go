@@ -11,10 +11,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestAllowLateWakeups has a copy of this program ask for a slack, and tell which one its threads then have.
-func TestAllowLateWakeups(t *testing.T) {
-	const mine = "SLACK_OF_TEST"
-	if text := os.Getenv(mine); text != "" {
+// TestSetTimerSlack runs a copy of the test binary that sets a timer slack and prints the resulting value.
+func TestSetTimerSlack(t *testing.T) {
+	const slackEnv = "SLACK_OF_TEST"
+	if text := os.Getenv(slackEnv); text != "" {
 		slack, err := time.ParseDuration(text)
 		if err != nil {
 			t.Fatal(err)
@@ -25,15 +25,15 @@ func TestAllowLateWakeups(t *testing.T) {
 		return
 	}
 	for _, slack := range []string{"0s", "3ms"} {
-		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestAllowLateWakeups$")
-		cmd.Env = append(os.Environ(), mine+"="+slack)
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestSetTimerSlack$")
+		cmd.Env = append(os.Environ(), slackEnv+"="+slack)
 		out, err := cmd.CombinedOutput()
 		want := "slack " + slack
 		if slack == "0s" {
-			want = "slack 50µs" // Linux's own
+			want = "slack 50µs" // the Linux default
 		}
 		if err != nil || !strings.HasPrefix(string(out), want) {
-			t.Errorf("%s, %v, want %s", out, err, want)
+			t.Errorf("the child printed %q and returned %v, want %q", out, err, want)
 		}
 	}
 }

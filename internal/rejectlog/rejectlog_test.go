@@ -11,7 +11,7 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// TestOneLineForEachSource: who comes again is logged again only after an hour, and there is a limit for all.
+// TestOneLineForEachSource checks that a source is logged once per hour, and that the number of sources is limited.
 func TestOneLineForEachSource(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var text bytes.Buffer
@@ -19,14 +19,14 @@ func TestOneLineForEachSource(t *testing.T) {
 		lines := func(want int) {
 			t.Helper()
 			if n := bytes.Count(text.Bytes(), []byte("\n")); n != want {
-				t.Errorf("%d lines, want %d", n, want)
+				t.Errorf("logged %d lines, want %d", n, want)
 			}
 			text.Reset()
 		}
 		from := func(host, port int) net.Addr {
 			return &net.TCPAddr{IP: net.IPv4(10, 0, byte(host>>8), byte(host)), Port: port}
 		}
-		why := errors.New("it speaks no TLS")
+		why := errors.New("the client does not use TLS")
 		for port := range 100 {
 			log.Refused("peer", from(1, port), why)
 		}

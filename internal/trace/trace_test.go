@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// TestTraceparent has the headers of the W3C's recommendation: what is damaged, or not sampled, is not traced.
+// TestTraceparent checks with headers from the W3C recommendation that invalid and unsampled requests are not
+// traced.
 func TestTraceparent(t *testing.T) {
 	const id = "4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7"
 	e := New("http://127.0.0.1:1", "", "", nil)
@@ -35,7 +36,7 @@ func TestTraceparent(t *testing.T) {
 			t.Errorf("%q: traced is %t, want %t", parent, s != nil, traced)
 		}
 		if s != nil && hex.EncodeToString(s.data.TraceId)+"-"+hex.EncodeToString(s.data.ParentSpanId) != id {
-			t.Errorf("%q: the span is %v", parent, s.data)
+			t.Errorf("%q: the span is %v, want trace and parent %s", parent, s.data, id)
 		}
 	}
 	if New("", "", "", nil).Request("00-"+id+"-01") != nil {
@@ -43,7 +44,7 @@ func TestTraceparent(t *testing.T) {
 	}
 }
 
-// TestRedirectIsAFailure: a receiver that is somewhere else gets no spans, and the log says where it is.
+// TestRedirectIsAFailure checks that the exporter does not follow a redirect, and logs its target.
 func TestRedirectIsAFailure(t *testing.T) {
 	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
@@ -56,6 +57,6 @@ func TestRedirectIsAFailure(t *testing.T) {
 	e.Remote(make([]byte, IDLen)).Start("a step").End()
 	e.Flush(t.Context())
 	if !strings.Contains(log.String(), "/otlp/v1/traces") {
-		t.Errorf("the log has %q", &log)
+		t.Errorf("the log has %q, want the redirect's target", &log)
 	}
 }

@@ -14,18 +14,18 @@ import (
 // dispatcher to a node that applies them at once, in this process or over
 // loopback TCP. The number in the name is how many are in flight.
 func BenchmarkProposals(b *testing.B) {
-	for _, underWay := range []int{1, 64, 4096} {
-		b.Run(fmt.Sprintf("local/%d", underWay), func(b *testing.B) { benchmark(b, &fakeNode{}, underWay) })
-		b.Run(fmt.Sprintf("remote/%d", underWay), func(b *testing.B) { benchmark(b, remote(b), underWay) })
+	for _, inFlight := range []int{1, 64, 4096} {
+		b.Run(fmt.Sprintf("local/%d", inFlight), func(b *testing.B) { benchmarkProposals(b, &fakeNode{}, inFlight) })
+		b.Run(fmt.Sprintf("remote/%d", inFlight), func(b *testing.B) { benchmarkProposals(b, newRemoteNode(b), inFlight) })
 	}
 }
 
-func remote(b *testing.B) Node {
+func newRemoteNode(b *testing.B) Node {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)
 	}
-	port := openPort(l, &fakeNode{status: leads("n1", 1, 0)})
+	port := openPort(l, &fakeNode{status: leaderStatus("n1", 1, 0)})
 	b.Cleanup(port.close)
 	c := NewClient(ClientConfig{Node: "n1", Cluster: testCluster, Address: l.Addr().String()})
 	b.Cleanup(c.Close)
@@ -35,13 +35,13 @@ func remote(b *testing.B) Node {
 	return c
 }
 
-func benchmark(b *testing.B, node Node, underWay int) {
+func benchmarkProposals(b *testing.B, node Node, inFlight int) {
 	dir := NewDirectory(DirectoryConfig{Shards: 1})
 	defer dir.Close()
 	dir.SetMember("n1", node)
 	dir.Learn(0, "n1")
 	d := NewDispatcher(DispatcherConfig{Directory: dir})
-	slots := make(chan struct{}, underWay)
+	slots := make(chan struct{}, inFlight)
 	command := make([]byte, 120)
 	var wait sync.WaitGroup
 	deadline := time.Now().Add(time.Hour)
@@ -55,7 +55,7 @@ func benchmark(b *testing.B, node Node, underWay int) {
 		wait.Add(1)
 		d.Propose(&Proposal{Command: command, Deadline: deadline, Done: func(r Response) {
 			if r.Outcome != Applied {
-				b.Error(r.Outcome, r.Reason)
+				b.Errorf("the proposal ended as %v (%v), want Applied", r.Outcome, r.Reason)
 			}
 			<-slots
 			wait.Done()

@@ -19,24 +19,24 @@ import (
 
 const testCluster = "c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1"
 
-// wire serves one node on in-memory connections that a test can break.
-type wire struct {
-	mu     sync.Mutex
-	net    *memnet.Network
-	port   *testPort
-	conns  []net.Conn
-	refuse bool
+// testServer serves one node over in-memory connections that a test can break.
+type testServer struct {
+	mu          sync.Mutex
+	net         *memnet.Network
+	port        *testPort
+	conns       []net.Conn
+	rejectDials bool
 }
 
-func serve(t *testing.T, node Node) *wire {
+func startServer(t *testing.T, node Node) *testServer {
 	t.Helper()
-	w := &wire{}
+	w := &testServer{}
 	w.start(t, node)
 	t.Cleanup(w.stop)
 	return w
 }
 
-func (w *wire) start(t *testing.T, node Node) {
+func (w *testServer) start(t *testing.T, node Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.net == nil {
@@ -49,18 +49,18 @@ func (w *wire) start(t *testing.T, node Node) {
 	w.port = openPort(l, node)
 }
 
-func (w *wire) stop() {
+func (w *testServer) stop() {
 	w.mu.Lock()
 	p := w.port
 	w.mu.Unlock()
 	p.close()
 }
 
-func (w *wire) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+func (w *testServer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	w.mu.Lock()
-	refuse := w.refuse
+	reject := w.rejectDials
 	w.mu.Unlock()
-	if refuse {
+	if reject {
 		return nil, errors.New("connection refused")
 	}
 	c, err := w.net.Host("client").Dial(ctx, "", "node")
@@ -72,33 +72,33 @@ func (w *wire) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	return c, err
 }
 
-// cut breaks all connections; refuse rejects new ones.
-func (w *wire) cut(refuse bool) {
+// breakConns closes all connections. If reject is true, later dials fail.
+func (w *testServer) breakConns(reject bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.refuse = refuse
+	w.rejectDials = reject
 	for _, c := range w.conns {
 		_ = c.Close()
 	}
 	w.conns = nil
 }
 
-// used reports whether there are connections.
-func (w *wire) used() bool {
+// hasConns reports whether a client has dialed the server since the last break.
+func (w *testServer) hasConns() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.conns) > 0
 }
 
-func (w *wire) client(t *testing.T, id NodeID) *Client {
+func (w *testServer) client(t *testing.T, id NodeID) *Client {
 	t.Helper()
-	c, _ := w.logged(t, id)
+	c, _ := w.clientWithLog(t, id)
 	return c
 }
 
-// logged makes a client whose log lines go to a channel, which drops them when
+// clientWithLog returns a client and a channel that receives its log lines. Lines are dropped while the channel is
 // full.
-func (w *wire) logged(t *testing.T, id NodeID) (*Client, <-chan string) {
+func (w *testServer) clientWithLog(t *testing.T, id NodeID) (*Client, <-chan string) {
 	t.Helper()
 	lines := make(lineWriter, 100)
 	c := NewClient(ClientConfig{
@@ -119,14 +119,14 @@ func (w lineWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// connected waits until the client is connected.
-func connected(t *testing.T, c *Client) *Client {
+// waitConnected waits until c is connected, and returns c.
+func waitConnected(t *testing.T, c *Client) *Client {
 	t.Helper()
-	waitFor(t, "the stream to open", func() bool { return c.currentConn() != nil })
+	waitFor(t, "the connection to open", func() bool { return c.currentConn() != nil })
 	return c
 }
 
-// waitFor polls a condition.
+// waitFor polls ok until it returns true, and fails the test after 20 seconds.
 func waitFor(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	deadline := time.After(20 * time.Second)
@@ -141,10 +141,10 @@ func waitFor(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-func TestProposalsTravelInBatches(t *testing.T) {
-	node := &fakeNode{status: leads("n1", 1, 0)}
-	c := connected(t, serve(t, node).client(t, "n1"))
-	got := newCollected(t)
+func TestConcurrentProposalsGetTheirOwnResponses(t *testing.T) {
+	node := &fakeNode{status: leaderStatus("n1", 1, 0)}
+	c := waitConnected(t, startServer(t, node).client(t, "n1"))
+	got := newResponseCollector(t)
 	const senders, each = 8, 500
 	var wait sync.WaitGroup
 	for s := range senders {
@@ -159,75 +159,79 @@ func TestProposalsTravelInBatches(t *testing.T) {
 	for range senders * each {
 		r := got.next()
 		if r.Outcome != Applied {
-			t.Fatalf("got %+v", r)
+			t.Fatalf("got response %+v, want Applied", r)
 		}
 		results[string(r.Result)] = true
 	}
 	if len(results) != senders*each {
-		t.Errorf("%d different results, want %d: answers were mixed up", len(results), senders*each)
+		t.Errorf("got %d different results, want %d: responses were mixed up", len(results), senders*each)
 	}
 }
 
 func TestProposalArrivesAsItWasSent(t *testing.T) {
 	seen := make(chan *Proposal, 1)
 	since := time.Now().Add(-time.Minute)
-	node := &fakeNode{status: leads("n1", 1, 0), propose: func(p *Proposal) {
+	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
 		seen <- p
 		p.Done(Response{Outcome: NotApplied, Reason: ReasonNotLeader, Leader: "n2", Shard: p.Shard, Since: since})
 	}}
-	c := connected(t, serve(t, node).client(t, "n1"))
-	got := newCollected(t)
+	c := waitConnected(t, startServer(t, node).client(t, "n1"))
+	got := newResponseCollector(t)
 	p := got.proposal("x", 5*time.Second)
-	p.Shard, p.Final, p.Claims, p.WaitUntil = 17, true, []Claim{{99, 3}, {100, 1}}, p.Deadline.Add(-time.Millisecond)
+	p.Shard = 17
+	p.Final = true
+	p.Claims = []Claim{{99, 3}, {100, 1}}
+	p.WaitUntil = p.Deadline.Add(-time.Millisecond)
 	c.Propose(p)
 	r := got.next()
 	if r.Outcome != NotApplied || r.Reason != ReasonNotLeader || r.Leader != "n2" || r.Shard != 17 || since.Sub(r.Since).Abs() > time.Second {
-		t.Errorf("got %+v", r)
+		t.Errorf("got response %+v, want ReasonNotLeader from shard 17 with leader n2 since %v", r, since)
 	}
-	there := <-seen
-	if there.Shard != 17 || !there.Final || !slices.Equal(there.Claims, p.Claims) || there.WaitUntil.Sub(p.WaitUntil).Abs() > time.Second || string(there.Command) != "x" || there.Deadline.Sub(p.Deadline).Abs() > time.Second {
-		t.Errorf("arrived as %+v", there)
+	received := <-seen
+	if received.Shard != 17 || !received.Final || !slices.Equal(received.Claims, p.Claims) || string(received.Command) != "x" ||
+		received.WaitUntil.Sub(p.WaitUntil).Abs() > time.Second || received.Deadline.Sub(p.Deadline).Abs() > time.Second {
+		t.Errorf("the proposal arrived as %+v, want %+v", received, p)
 	}
 }
 
-func TestNothingIsSentWithoutAStream(t *testing.T) {
-	w := &wire{refuse: true}
+func TestNothingIsSentWithoutAConnection(t *testing.T) {
+	w := &testServer{rejectDials: true}
 	w.start(t, &fakeNode{})
 	defer w.stop()
 	c := w.client(t, "n1")
-	got := newCollected(t)
+	got := newResponseCollector(t)
 	c.Propose(got.proposal("x", time.Second))
 	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonUnreachable || r.Since.IsZero() {
-		t.Errorf("got %+v", r)
+		t.Errorf("got response %+v, want NotApplied with ReasonUnreachable and the start of the outage", r)
 	}
 	if _, err := c.Buckets(t.Context(), BucketsRequest{SKU: "a"}); !errors.Is(err, ErrUnreachable) {
-		t.Errorf("a read: %v", err)
+		t.Errorf("a read returned %v, want ErrUnreachable", err)
 	}
 }
 
 func TestProposalsOutOfBoundsAreNotSent(t *testing.T) {
-	c := connected(t, serve(t, &fakeNode{status: leads("n1", 1, 0)}).client(t, "n1"))
-	got := newCollected(t)
+	c := waitConnected(t, startServer(t, &fakeNode{status: leaderStatus("n1", 1, 0)}).client(t, "n1"))
+	got := newResponseCollector(t)
 	big := got.proposal("big", time.Second)
 	big.Command = make([]byte, allocator.MaxCommandLen+1)
 	c.Propose(big)
 	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonInvalid {
-		t.Errorf("too long: %+v", r)
+		t.Errorf("an oversized command got %+v, want NotApplied with ReasonInvalid", r)
 	}
 	c.Propose(got.proposal("late", 0))
 	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonDeadline {
-		t.Errorf("too late: %+v", r)
+		t.Errorf("an expired proposal got %+v, want NotApplied with ReasonDeadline", r)
 	}
 }
 
-// TestBrokenStreamLeavesUnknowns: proposals that were sent and not answered
-// become unknown at once, not at the deadline. Then the client reconnects.
-func TestBrokenStreamLeavesUnknowns(t *testing.T) {
+// TestBrokenConnectionMakesOutcomesUnknown checks that pending proposals become Unknown as soon as the connection
+// breaks, and that the client then reconnects.
+func TestBrokenConnectionMakesOutcomesUnknown(t *testing.T) {
 	arrived := make(chan *Proposal, 10)
-	node := &fakeNode{status: leads("n1", 1, 0), propose: func(p *Proposal) { arrived <- p }}
-	w := serve(t, node)
-	c := connected(t, w.client(t, "n1"))
-	got := newCollected(t)
+	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) { arrived <- p }}
+	w := startServer(t, node)
+	c := waitConnected(t, w.client(t, "n1"))
+	got := newResponseCollector(t)
 	for i := range 3 {
 		c.Propose(got.proposal(fmt.Sprint(i), time.Minute))
 	}
@@ -235,26 +239,26 @@ func TestBrokenStreamLeavesUnknowns(t *testing.T) {
 	for range 3 {
 		held = append(held, <-arrived)
 	}
-	w.cut(true)
+	w.breakConns(true)
 	for range 3 {
 		if r := got.next(); r.Outcome != Unknown || r.Reason != ReasonUnreachable {
-			t.Errorf("got %+v", r)
+			t.Errorf("got response %+v, want Unknown with ReasonUnreachable", r)
 		}
 	}
-	for _, p := range held { // answers to a broken connection must do no harm
+	for _, p := range held { // Responding on a broken connection must be harmless.
 		p.Done(Response{Outcome: Applied})
 	}
-	w.cut(false)
-	connected(t, c)
+	w.breakConns(false)
+	waitConnected(t, c)
 	c.Propose(got.proposal("again", time.Minute))
 	(<-arrived).Done(Response{Outcome: Applied})
 	if r := got.next(); r.Outcome != Applied {
-		t.Errorf("after the break: %+v", r)
+		t.Errorf("after reconnecting, got response %+v, want Applied", r)
 	}
 }
 
-// TestEndsWithoutAnAnswer looks at what is known of proposals that were not answered.
-func TestEndsWithoutAnAnswer(t *testing.T) {
+// TestOutcomeOfTransportErrors checks the outcome and reason to which each transport error maps.
+func TestOutcomeOfTransportErrors(t *testing.T) {
 	broken := errors.New("it is broken")
 	for err, want := range map[error]Response{
 		peernet.ErrUnsent:  {Outcome: NotApplied, Reason: ReasonUnreachable, Shard: 3},
@@ -265,25 +269,26 @@ func TestEndsWithoutAnAnswer(t *testing.T) {
 		a := remoteProposal{client: &Client{}, p: &Proposal{Shard: 3, Done: func(r Response) { got = r }}}
 		a.Answered(nil, fmt.Errorf("%w: %w", err, broken))
 		if got.Since.IsZero() != (got.Reason == ReasonDeadline) {
-			t.Errorf("%v: since %v", err, got.Since)
+			t.Errorf("%v: the outage began at %v, want a time for all errors but a timeout", err, got.Since)
 		}
-		if got.Since = (time.Time{}); !sameResponse(got, want) {
-			t.Errorf("%v: %+v", err, got)
+		got.Since = time.Time{}
+		if !sameResponse(got, want) {
+			t.Errorf("%v: got response %+v, want %+v", err, got, want)
 		}
 	}
 }
 
-func TestUnansweredProposalsEndAtTheirDeadline(t *testing.T) {
-	node := &fakeNode{status: leads("n1", 1, 0), propose: func(*Proposal) {}}
-	c := connected(t, serve(t, node).client(t, "n1"))
-	got := newCollected(t)
+func TestProposalWithoutResponseEndsAtItsDeadline(t *testing.T) {
+	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(*Proposal) {}}
+	c := waitConnected(t, startServer(t, node).client(t, "n1"))
+	got := newResponseCollector(t)
 	began := time.Now()
 	c.Propose(got.proposal("x", 50*time.Millisecond))
 	if r := got.next(); r.Outcome != Unknown || r.Reason != ReasonDeadline {
-		t.Errorf("got %+v", r)
+		t.Errorf("got response %+v, want Unknown with ReasonDeadline", r)
 	}
 	if d := time.Since(began); d < 50*time.Millisecond {
-		t.Errorf("ended after %v, before its deadline", d)
+		t.Errorf("the proposal ended after %v, want at least its timeout of 50ms", d)
 	}
 }
 
@@ -292,32 +297,31 @@ func TestAnotherNodeOrClusterIsNotUsed(t *testing.T) {
 		"another node":    {Node: "n2", ClusterID: testCluster},
 		"another cluster": {Node: "n1", ClusterID: "c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2c2"},
 	} {
-		c, refused := serve(t, &fakeNode{status: status}).logged(t, "n1")
+		c, refused := startServer(t, &fakeNode{status: status}).clientWithLog(t, "n1")
 		<-refused
 		if _, err := c.Status(t.Context()); err == nil {
-			t.Errorf("%s: its status was taken", name)
+			t.Errorf("%s: Status succeeded, want an error", name)
 		}
 		if c.currentConn() != nil {
-			t.Errorf("%s: a stream was opened", name)
+			t.Errorf("%s: the client is connected, want a rejected handshake", name)
 		}
 	}
 }
 
-// TestParkedProposalsDoNotStopTransfers sends more waiting proposals over one
-// connection than a server accepts. The surplus must be refused at once, but a
-// Final one, which may bring the units, must be accepted.
-func TestParkedProposalsDoNotStopTransfers(t *testing.T) {
-	parked := make(chan *Proposal, maxPendingPerClient)
-	node := &fakeNode{status: leads("n1", 1, 0), propose: func(p *Proposal) {
+// TestWaitingProposalsDoNotBlockTransfers sends more waiting proposals over one connection than a server accepts.
+// The excess must be rejected immediately. A NoPull proposal, which may bring the units, must still be accepted.
+func TestWaitingProposalsDoNotBlockTransfers(t *testing.T) {
+	queued := make(chan *Proposal, maxPendingPerClient)
+	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
 		if p.Final {
 			p.Done(Response{Outcome: Applied})
 			return
 		}
-		parked <- p
+		queued <- p
 	}}
-	c := connected(t, serve(t, node).client(t, "n1"))
+	c := waitConnected(t, startServer(t, node).client(t, "n1"))
 	const surplus = 1000
-	waiting, transfer := newCollected(t), newCollected(t)
+	waiting, transfer := newResponseCollector(t), newResponseCollector(t)
 	for i := range maxPendingPerConn + surplus {
 		p := waiting.proposal(fmt.Sprint(i), time.Minute)
 		p.WaitUntil = time.Now().Add(time.Minute)
@@ -328,96 +332,95 @@ func TestParkedProposalsDoNotStopTransfers(t *testing.T) {
 	c.Propose(final)
 	for range surplus {
 		if r := waiting.next(); r.Outcome != NotApplied || r.Reason != ReasonOverloaded {
-			t.Fatalf("one too many: %+v", r)
+			t.Fatalf("a proposal over the limit got %+v, want NotApplied with ReasonOverloaded", r)
 		}
 	}
 	if r := transfer.next(); r.Outcome != Applied {
-		t.Fatalf("the transfer: %+v", r)
+		t.Fatalf("the transfer got %+v, want Applied", r)
 	}
 	for range maxPendingPerConn {
-		(<-parked).Done(Response{Outcome: Applied})
+		(<-queued).Done(Response{Outcome: Applied})
 	}
 	for range maxPendingPerConn {
 		if r := waiting.next(); r.Outcome != Applied {
-			t.Fatalf("one that was taken: %+v", r)
+			t.Fatalf("an accepted proposal got %+v, want Applied", r)
 		}
 	}
 	again := transfer.proposal("one more", time.Minute)
 	c.Propose(again)
-	(<-parked).Done(Response{Outcome: Applied})
+	(<-queued).Done(Response{Outcome: Applied})
 	if r := transfer.next(); r.Outcome != Applied {
-		t.Fatalf("when there is room again: %+v", r)
+		t.Fatalf("a proposal after the overload got %+v, want Applied", r)
 	}
 }
 
-func TestClientBoundsWhatIsPending(t *testing.T) {
-	c := connected(t, serve(t, &fakeNode{status: leads("n1", 1, 0)}).client(t, "n1"))
+func TestClientLimitsPendingProposals(t *testing.T) {
+	c := waitConnected(t, startServer(t, &fakeNode{status: leaderStatus("n1", 1, 0)}).client(t, "n1"))
 	c.inFlight.Store(maxPendingPerClient)
-	got := newCollected(t)
+	got := newResponseCollector(t)
 	c.Propose(got.proposal("one too many", time.Minute))
 	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonOverloaded {
-		t.Errorf("got %+v", r)
+		t.Errorf("got response %+v, want NotApplied with ReasonOverloaded", r)
 	}
 }
 
-// TestSilentNodeIsGivenUp: the connection to a node that does not even answer
-// probes is closed well before the deadlines.
-func TestSilentNodeIsGivenUp(t *testing.T) {
+// TestUnresponsiveNodeIsDisconnected checks that the connection to a node that ignores pings is closed long before
+// the proposal's deadline.
+func TestUnresponsiveNodeIsDisconnected(t *testing.T) {
 	hang := make(chan struct{})
-	node := &fakeNode{status: leads("n1", 1, 0), propose: func(*Proposal) { <-hang }}
-	w := serve(t, node)
+	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(*Proposal) { <-hang }}
+	w := startServer(t, node)
 	defer close(hang)
-	c := connected(t, w.client(t, "n1"))
-	got := newCollected(t)
+	c := waitConnected(t, w.client(t, "n1"))
+	got := newResponseCollector(t)
 	c.Propose(got.proposal("x", time.Minute))
 	if r := got.next(); r.Outcome != Unknown || r.Reason != ReasonUnreachable {
-		t.Errorf("got %+v", r)
+		t.Errorf("got response %+v, want Unknown with ReasonUnreachable", r)
 	}
 }
 
-// TestReadsEndWithTheirNode: a read without a deadline ends soon after its node falls silent, and leaves
-// nothing behind.
-func TestReadsEndWithTheirNode(t *testing.T) {
+// TestReadFailsWhenNodeStopsResponding checks that a read without a deadline fails soon after its node stops
+// responding, and leaks no goroutine.
+func TestReadFailsWhenNodeStopsResponding(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		wires := memnet.NewWires(func() time.Duration { return time.Millisecond }, nil)
-		t.Cleanup(wires.Wait) // what is still on its way arrives in virtual time, which ends with the test
+		t.Cleanup(wires.Wait) // Packets in flight need virtual time, which stops when the test ends.
 		hang := make(chan struct{})
-		node := &fakeNode{status: leads("n1", 1, 0), buckets: func(BucketsRequest) ([]BucketAnswer, error) {
+		node := &fakeNode{status: leaderStatus("n1", 1, 0), buckets: func(BucketsRequest) ([]BucketAnswer, error) {
 			wires.Pause("node", true)
 			<-hang
 			return nil, nil
 		}}
-		w := &wire{net: memnet.NewOver(wires)}
+		w := &testServer{net: memnet.NewOver(wires)}
 		w.start(t, node)
 		defer w.stop()
 		defer close(hang)
 		defer wires.Resume()
-		c := connected(t, w.client(t, "n1"))
+		c := waitConnected(t, w.client(t, "n1"))
 		began := time.Now()
 		_, err := c.Buckets(context.Background(), BucketsRequest{SKU: "a"})
 		if took := time.Since(began); !errors.Is(err, ErrUnreachable) || took > 3*time.Second {
-			t.Errorf("after %v: %v", took, err)
+			t.Errorf("the read returned %v after %v, want ErrUnreachable within 3s", err, took)
 		}
 	})
 }
 
-// TestSlowNodeIsNotGivenUp: a slow node that answers probes keeps its
-// connection.
-func TestSlowNodeIsNotGivenUp(t *testing.T) {
-	node := &fakeNode{status: leads("n1", 1, 0), propose: func(p *Proposal) {
+// TestSlowNodeStaysConnected checks that a slow node keeps its connection as long as it responds to pings.
+func TestSlowNodeStaysConnected(t *testing.T) {
+	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
 		time.AfterFunc(2*time.Second, func() { p.Done(Response{Outcome: Applied}) })
 	}}
-	c := connected(t, serve(t, node).client(t, "n1"))
-	got := newCollected(t)
+	c := waitConnected(t, startServer(t, node).client(t, "n1"))
+	got := newResponseCollector(t)
 	c.Propose(got.proposal("x", time.Minute))
 	if r := got.next(); r.Outcome != Applied {
-		t.Errorf("got %+v", r)
+		t.Errorf("got response %+v, want Applied", r)
 	}
 }
 
-func TestReadsTravel(t *testing.T) {
+func TestClientReads(t *testing.T) {
 	node := &fakeNode{
-		status: leads("n1", 1, 0),
+		status: leaderStatus("n1", 1, 0),
 		reservation: func(r ReservationRequest) (ReservationAnswer, error) {
 			return ReservationAnswer{Found: r.ID == fullReservation.ID, Reservation: fullReservation}, nil
 		},
@@ -425,69 +428,68 @@ func TestReadsTravel(t *testing.T) {
 			return SKUsAnswer{SKUs: []allocator.SKUSummary{{SKU: allocator.SKU(r.Prefix + "1")}}}, nil
 		},
 	}
-	c := connected(t, serve(t, node).client(t, "n1"))
+	c := waitConnected(t, startServer(t, node).client(t, "n1"))
 	buckets, err := c.Buckets(t.Context(), BucketsRequest{SKU: "a", Shards: []allocator.ShardID{3}})
 	if err != nil || len(buckets) != 1 || buckets[0].Report.Shard != 3 {
-		t.Errorf("Buckets: %+v, %v", buckets, err)
+		t.Errorf("reading buckets returned %+v, %v, want one report of shard 3", buckets, err)
 	}
 	res, err := c.Reservation(t.Context(), ReservationRequest{ID: fullReservation.ID})
 	if err != nil || !res.Found || res.Reservation.BuyerID != "buyer" {
-		t.Errorf("Reservation: %+v, %v", res, err)
+		t.Errorf("reading a reservation returned %+v, %v, want fullReservation", res, err)
 	}
 	skus, err := c.SKUs(t.Context(), SKUsRequest{Prefix: "p", Limit: 10})
 	if err != nil || len(skus.SKUs) != 1 || skus.SKUs[0].SKU != "p1" {
-		t.Errorf("SKUs: %+v, %v", skus, err)
+		t.Errorf("listing SKUs returned %+v, %v, want only p1", skus, err)
 	}
 	status, err := c.Status(t.Context())
 	if err != nil || status.Node != "n1" || len(status.Shards) != 1 {
-		t.Errorf("Status: %+v, %v", status, err)
+		t.Errorf("Status returned %+v, %v, want node n1 with one shard", status, err)
 	}
 	if samples, err := c.Samples(t.Context(), 7); err != nil || string(samples) != "7" {
-		t.Errorf("Samples: %s, %v", samples, err)
+		t.Errorf("reading samples returned %s, %v, want 7", samples, err)
 	}
-	ask := OpenRequest{Shard: 3, Limit: 9, Filter: allocator.OpenFilter{SKU: "a", BuyerID: "b", Key: allocator.Key{1, 2}, Before: 4, After: 5}}
-	open, err := c.Open(t.Context(), ask)
-	if err != nil || len(open.Reservations) != 1 || open.Reservations[0].BuyerID != "buyer" || node.opened != ask {
-		t.Errorf("Open: %+v, %v; asked for %+v", open, err, node.opened)
+	request := OpenRequest{Shard: 3, Limit: 9, Filter: allocator.OpenFilter{SKU: "a", BuyerID: "b", Key: allocator.Key{1, 2}, Before: 4, After: 5}}
+	open, err := c.Open(t.Context(), request)
+	if err != nil || len(open.Reservations) != 1 || open.Reservations[0].BuyerID != "buyer" || node.lastSearch != request {
+		t.Errorf("the search returned %+v, %v for request %+v, want fullReservation for %+v", open, err, node.lastSearch, request)
 	}
 	node.buckets = func(BucketsRequest) ([]BucketAnswer, error) { return nil, errors.New("no luck") }
 	if _, err := c.Buckets(t.Context(), BucketsRequest{SKU: "a"}); err == nil {
-		t.Error("the error of a node was lost")
+		t.Error("the read succeeded, want the node's error")
 	}
 }
 
-func TestCloseEndsWhatIsUnderWay(t *testing.T) {
+func TestClientCloseEndsPendingProposals(t *testing.T) {
 	arrived := make(chan struct{}, 1)
-	node := &fakeNode{status: leads("n1", 1, 0), propose: func(*Proposal) { arrived <- struct{}{} }}
-	c := connected(t, serve(t, node).client(t, "n1"))
-	got := newCollected(t)
+	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(*Proposal) { arrived <- struct{}{} }}
+	c := waitConnected(t, startServer(t, node).client(t, "n1"))
+	got := newResponseCollector(t)
 	c.Propose(got.proposal("x", time.Minute))
 	<-arrived
 	c.Close()
 	if r := got.next(); r.Outcome != Unknown {
-		t.Errorf("got %+v", r)
+		t.Errorf("got response %+v, want Unknown", r)
 	}
 	c.Propose(got.proposal("y", time.Minute))
 	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonUnreachable {
-		t.Errorf("after Close: %+v", r)
+		t.Errorf("after Close, got response %+v, want NotApplied with ReasonUnreachable", r)
 	}
 }
 
-// TestMovedNodeIsDialledWhereItIs: a client reconnects at a node's new address,
-// and keeps a working connection.
-func TestMovedNodeIsDialledWhereItIs(t *testing.T) {
+// TestSetAddress checks that a client keeps a working connection, and uses the new address when it reconnects.
+func TestSetAddress(t *testing.T) {
 	node := &fakeNode{status: Status{Node: "n1", ClusterID: testCluster}}
-	places := map[string]*wire{"old": serve(t, node), "new": serve(t, node)}
+	servers := map[string]*testServer{"old": startServer(t, node), "new": startServer(t, node)}
 	c := NewClient(ClientConfig{Node: "n1", Cluster: testCluster, Address: "old", Dial: func(ctx context.Context, node, address string) (net.Conn, error) {
-		return places[address].dial(ctx, node, address)
+		return servers[address].dial(ctx, node, address)
 	}})
 	t.Cleanup(c.Close)
-	connected(t, c)
+	waitConnected(t, c)
 	c.SetAddress("new")
 	if c.currentConn() == nil {
-		t.Error("the connection that worked is gone")
+		t.Error("SetAddress closed a working connection")
 	}
-	places["old"].cut(true)
-	waitFor(t, "the stream to break", func() bool { return c.currentConn() == nil || places["new"].used() })
-	connected(t, c)
+	servers["old"].breakConns(true)
+	waitFor(t, "the connection to break", func() bool { return c.currentConn() == nil || servers["new"].hasConns() })
+	waitConnected(t, c)
 }

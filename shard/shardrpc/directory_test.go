@@ -26,11 +26,11 @@ func (d *Directory) leaderName(shard allocator.ShardID) NodeID {
 	return id
 }
 
-func TestDirectoryAsksWhoLeads(t *testing.T) {
+func TestDirectoryDiscoversLeaders(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		d := newTestDirectory(t, 4, map[NodeID]Node{
-			"n1": &fakeNode{status: leads("n1", 1, 0, 2)},
-			"n2": &fakeNode{status: leads("n2", 1, 1)},
+			"n1": &fakeNode{status: leaderStatus("n1", 1, 0, 2)},
+			"n2": &fakeNode{status: leaderStatus("n2", 1, 1)},
 		})
 		<-time.After(2 * refreshInterval) // the first round may include only one member
 		synctest.Wait()
@@ -46,28 +46,29 @@ func TestDirectoryAsksWhoLeads(t *testing.T) {
 	})
 }
 
-// TestDirectoryKnowsLogTime: it goes on from what the leader of shard 0 said, and asks again after a while.
-func TestDirectoryKnowsLogTime(t *testing.T) {
+// TestDirectoryTracksLogTime checks that Now extrapolates from the log time of shard 0, and refreshes it when it is
+// old.
+func TestDirectoryTracksLogTime(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		told := time.Now().Add(-time.Hour)
-		status := leads("n1", 1, 0)
-		status.Shards[0].LogTime = allocator.Millis(told.UnixMilli())
+		reported := time.Now().Add(-time.Hour)
+		status := leaderStatus("n1", 1, 0)
+		status.Shards[0].LogTime = allocator.Millis(reported.UnixMilli())
 		d := newTestDirectory(t, 1, map[NodeID]Node{"n1": &fakeNode{status: status}})
 		<-time.After(logTimeMaxAge)
-		if now := d.Now(); !now.Equal(told.Add(logTimeMaxAge)) {
-			t.Errorf("a second after %v it is %v", told, now)
+		if now := d.Now(); !now.Equal(reported.Add(logTimeMaxAge)) {
+			t.Errorf("Now returned %v, want one second after %v", now, reported)
 		}
 		<-time.After(time.Minute)
-		d.Now() // has it ask again
+		d.Now() // triggers a refresh
 		synctest.Wait()
-		if now := d.Now(); !now.Equal(told) {
-			t.Errorf("told again, %v is %v", told, now)
+		if now := d.Now(); !now.Equal(reported) {
+			t.Errorf("after a refresh, Now returned %v, want %v", now, reported)
 		}
 		d.Close()
 	})
 }
 
-func TestDirectoryAsksAtABoundedRate(t *testing.T) {
+func TestDirectoryLimitsRefreshRate(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		d := newTestDirectory(t, 1, nil)
 		before := time.Now()
@@ -79,17 +80,17 @@ func TestDirectoryAsksAtABoundedRate(t *testing.T) {
 			rounds++
 			<-time.After(time.Millisecond)
 		}
-		most := int64(time.Second/refreshInterval) + 1
-		if got := asked.Load(); got < most/2 || got > most {
-			t.Errorf("asked %d times in a second of %d look-ups, want at most %d", got, rounds, most)
+		maxRequests := int64(time.Second/refreshInterval) + 1
+		if got := asked.Load(); got < maxRequests/2 || got > maxRequests {
+			t.Errorf("sent %d status requests for %d lookups in one second, want %d to %d", got, rounds, maxRequests/2, maxRequests)
 		}
 		d.Close()
 	})
 }
 
-func TestDirectoryBelievesTheNewestTerm(t *testing.T) {
+func TestDirectoryPrefersTheHighestTerm(t *testing.T) {
 	d := newTestDirectory(t, 1, map[NodeID]Node{"n1": &fakeNode{}, "n2": &fakeNode{}, "n3": &fakeNode{}})
-	say := func(from, leader NodeID, term uint64, ready bool) {
+	reportStatus := func(from, leader NodeID, term uint64, ready bool) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.learnStatus(from, &ShardStatus{Leader: leader, Term: term, Ready: ready})
@@ -101,60 +102,59 @@ func TestDirectoryBelievesTheNewestTerm(t *testing.T) {
 		want         NodeID
 	}{
 		{"n2", "n1", 5, false, "n1"},
-		{"n3", "n2", 5, false, "n1"}, // one follower's word does not replace another's
-		{"n2", "n2", 5, true, "n2"},  // the leader's own word does
-		{"n1", "n1", 4, true, "n2"},  // a former leader that does not know yet
+		{"n3", "n2", 5, false, "n1"}, // One follower does not override another.
+		{"n2", "n2", 5, true, "n2"},  // The leader itself does.
+		{"n1", "n1", 4, true, "n2"},  // a deposed leader that does not know it yet
 		{"n3", "", 9, false, "n2"},   // isolated, in an election that it can't win
 		{"n3", "n3", 6, true, "n3"},
 		{"n1", "n4", 7, true, "n3"}, // not a member
 	} {
-		say(step.from, step.leader, step.term, step.ready)
+		reportStatus(step.from, step.leader, step.term, step.ready)
 		if got := d.leaderName(0); got != step.want {
 			t.Fatalf("step %d: led by %q, want %q", i, got, step.want)
 		}
 	}
 	d.Forget(0, "n1")
 	if d.leaderName(0) != "n3" {
-		t.Error("forgot a leader that was not meant")
+		t.Error("forgetting n1 cleared the leader n3")
 	}
 	d.RemoveMember("n3")
 	if got := d.leaderName(0); got != "" {
-		t.Errorf("led by %q, who is gone", got)
+		t.Errorf("the leader is %q after its removal, want none", got)
 	}
 	d.Learn(0, "n3")
 	if got := d.leaderName(0); got != "" {
-		t.Errorf("a hint to %q, who is gone, was taken", got)
+		t.Errorf("the leader is %q after a hint to a removed node, want none", got)
 	}
 }
 
-// TestDirectoryTakesHearsayForAHint: gossip about a term that a node has
-// reported is ignored, and a wrong term in the gossip does not block later
-// reports of nodes.
-func TestDirectoryTakesHearsayForAHint(t *testing.T) {
+// TestDirectoryTreatsGossipAsAHint checks that gossip about a term that a node has already reported is ignored, and
+// that a wrong term in gossip does not block later status reports.
+func TestDirectoryTreatsGossipAsAHint(t *testing.T) {
 	d := newTestDirectory(t, 1, map[NodeID]Node{"n1": &fakeNode{}, "n2": &fakeNode{}})
-	say := func(from NodeID, term uint64) {
+	reportStatus := func(from NodeID, term uint64) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.learnStatus(from, &ShardStatus{Leader: from, Term: term, Ready: true})
 	}
 	d.LearnTerm(0, "n1", 3)
 	if got := d.leaderName(0); got != "n1" {
-		t.Errorf("led by %q, want n1, of whom it was told", got)
+		t.Errorf("the leader is %q, want n1 from gossip", got)
 	}
-	say("n2", 4)
+	reportStatus("n2", 4)
 	d.LearnTerm(0, "n1", 4)
 	d.LearnTerm(0, "n9", 9) // not a member
 	d.LearnTerm(7, "n1", 9) // not a shard
 	if got := d.leaderName(0); got != "n2" {
-		t.Errorf("led by %q, want n2, who said so himself", got)
+		t.Errorf("the leader is %q, want n2 from its own status", got)
 	}
 	d.LearnTerm(0, "n1", 1<<60)
 	if got := d.leaderName(0); got != "n1" {
-		t.Errorf("led by %q, want n1, of whom it was told", got)
+		t.Errorf("the leader is %q, want n1 from gossip", got)
 	}
-	say("n2", 5)
+	reportStatus("n2", 5)
 	if got := d.leaderName(0); got != "n2" {
-		t.Errorf("led by %q: a term that is made up keeps the leader's word out", got)
+		t.Errorf("the leader is %q, want n2: a wrong term in gossip must not block its status", got)
 	}
 }
 
@@ -171,35 +171,34 @@ func TestDirectoryKeepsTheFirstFailureSinceTheLastSuccess(t *testing.T) {
 		earlier := first.Add(-time.Minute)
 		d.Failed(0, ReasonNotLeader, earlier) // a node knows an earlier start
 		if _, since := d.Trouble(0); !since.Equal(earlier) {
-			t.Errorf("since %v, want %v", since, earlier)
+			t.Errorf("the outage began at %v, want %v", since, earlier)
 		}
 		d.Succeeded(0)
 		if reason, since := d.Trouble(0); reason != ReasonNone || !since.IsZero() {
-			t.Errorf("after a success: %v since %v", reason, since)
+			t.Errorf("after a success, got an outage with %v since %v, want none", reason, since)
 		}
 		d.Close()
 	})
 }
 
-// An outage starts at its earliest known sign, but never before the last
-// success: an unused connection may have been broken for long, and so may an
-// isolated replica, while the shard worked.
+// An outage starts at its earliest known sign, but never before the last success. An unused connection or an
+// isolated replica may have been broken for a long time while the shard still worked.
 func TestOutageBeginsAfterTheLastSuccess(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		var heard time.Time
-		d := NewDirectory(DirectoryConfig{Shards: 1, Leaderless: func(allocator.ShardID) time.Time { return heard }})
+		var leaderlessSince time.Time
+		d := NewDirectory(DirectoryConfig{Shards: 1, Leaderless: func(allocator.ShardID) time.Time { return leaderlessSince }})
 		defer d.Close()
 		want := func(what string, since time.Time) {
 			t.Helper()
 			if _, got := d.Trouble(0); !got.Equal(since) {
-				t.Errorf("%s: since %v, want %v", what, got, since)
+				t.Errorf("%s: the outage began at %v, want %v", what, got, since)
 			}
 		}
 		hour := time.Now()
 		<-time.After(time.Hour)
 		d.Succeeded(0)
 		worked := time.Now()
-		heard = hour
+		leaderlessSince = hour
 		want("the replica here is cut off, requests succeed", time.Time{})
 		<-time.After(time.Minute)
 		d.Failed(0, ReasonUnreachable, hour)
@@ -208,27 +207,27 @@ func TestOutageBeginsAfterTheLastSuccess(t *testing.T) {
 		<-time.After(time.Minute)
 		d.Succeeded(0)
 		<-time.After(time.Second)
-		heard = time.Now()
+		leaderlessSince = time.Now()
 		<-time.After(time.Second)
 		d.Failed(0, ReasonNotLeader, time.Time{})
-		want("the replica here noticed first", heard)
-		broke := heard.Add(-time.Millisecond)
+		want("the replica here noticed first", leaderlessSince)
+		broke := leaderlessSince.Add(-time.Millisecond)
 		d.Failed(0, ReasonUnreachable, broke)
 		want("the connection broke first", broke)
 	})
 }
 
-func TestStatusesTellWhoDoesNotAnswer(t *testing.T) {
-	n1, n2 := &fakeNode{status: leads("n1", 1, 0)}, &fakeNode{status: leads("n2", 1)}
+func TestStatusesReportUnreachableNodes(t *testing.T) {
+	n1, n2 := &fakeNode{status: leaderStatus("n1", 1, 0)}, &fakeNode{status: leaderStatus("n2", 1)}
 	d := newTestDirectory(t, 1, map[NodeID]Node{"n1": n1, "n2": n2})
 	d.Statuses(t.Context())
 	down := errors.New("down")
 	n2.setStatus(Status{}, down)
 	all := d.Statuses(t.Context())
 	if len(all) != 2 || all[0].Err != nil || !errors.Is(all[1].Err, down) || all[1].Status.Node != "n2" {
-		t.Errorf("got %+v", all)
+		t.Errorf("Statuses returned %+v, want n1 without an error, and n2 with its error and last status", all)
 	}
 	if got := d.Members(); !slices.Equal(got, []NodeID{"n1", "n2"}) {
-		t.Errorf("members %v", got)
+		t.Errorf("Members returned %v, want [n1 n2]", got)
 	}
 }

@@ -16,7 +16,7 @@ func TestInterruptedEventsAreNotRepeated(t *testing.T) {
 			_ = consume([]byte("events"))
 			return EventsAnswer{}, io.ErrUnexpectedEOF
 		}
-		dispatcher := cluster(t, map[NodeID]*fakeNode{"n1": {events: interrupted}, "n2": {events: interrupted}})
+		dispatcher := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {events: interrupted}, "n2": {events: interrupted}})
 		from := events.Position{Index: 5}
 		deliveries := 0
 		next, err := dispatcher.Events(t.Context(), EventsRequest{From: from}, func([]byte) error {

@@ -11,8 +11,8 @@ import (
 	"stockade/allocator"
 )
 
-// fakeNode is a Node whose answers a test defines. By default it applies every
-// command and echoes it.
+// fakeNode is a Node whose responses a test defines. By default it applies every command and returns the command as
+// the result.
 type fakeNode struct {
 	status      Status
 	propose     func(p *Proposal)
@@ -24,7 +24,7 @@ type fakeNode struct {
 	levels      func() (LevelStream, error)
 	events      func(EventsRequest, func([]byte) error) (EventsAnswer, error)
 
-	opened OpenRequest // the last one
+	lastSearch OpenRequest
 
 	mu sync.Mutex // guards status and statusErr once the node is in use
 }
@@ -70,14 +70,14 @@ func (n *fakeNode) BulkJob(context.Context, BulkJobRequest) (BulkJobAnswer, erro
 	return BulkJobAnswer{}, nil
 }
 
-func (n *fakeNode) History(_ context.Context, question []byte) ([]byte, error) { return question, nil }
+func (n *fakeNode) History(_ context.Context, request []byte) ([]byte, error) { return request, nil }
 
 func (n *fakeNode) Samples(_ context.Context, after int64) ([]byte, error) {
 	return fmt.Append(nil, after), nil
 }
 
 func (n *fakeNode) Open(_ context.Context, r OpenRequest) (OpenAnswer, error) {
-	n.opened = r
+	n.lastSearch = r
 	return OpenAnswer{Reservations: []allocator.Reservation{fullReservation}}, nil
 }
 
@@ -110,8 +110,8 @@ func (n *fakeNode) setStatus(s Status, err error) {
 	n.status, n.statusErr = s, err
 }
 
-// leads is the status of a node that leads shards.
-func leads(id NodeID, term uint64, shards ...allocator.ShardID) Status {
+// leaderStatus returns the status of a node that leads the given shards.
+func leaderStatus(id NodeID, term uint64, shards ...allocator.ShardID) Status {
 	s := Status{Node: id, ClusterID: testCluster}
 	for _, shard := range shards {
 		s.Shards = append(s.Shards, ShardStatus{Shard: shard, Leader: id, Ready: true, Term: term, Voters: []NodeID{id}})
@@ -119,41 +119,42 @@ func leads(id NodeID, term uint64, shards ...allocator.ShardID) Status {
 	return s
 }
 
-// collected records the calls of Done.
-type collected struct {
+// responseCollector creates proposals and collects their responses.
+type responseCollector struct {
 	t    *testing.T
 	ch   chan Response
 	mu   sync.Mutex
 	done map[string]int // calls of Done by command
 }
 
-func newCollected(t *testing.T) *collected {
-	return &collected{t: t, ch: make(chan Response, 100_000), done: make(map[string]int)}
+func newResponseCollector(t *testing.T) *responseCollector {
+	return &responseCollector{t: t, ch: make(chan Response, 100_000), done: make(map[string]int)}
 }
 
-// proposal makes a proposal and checks that its Done is called exactly once.
-func (c *collected) proposal(command string, timeout time.Duration) *Proposal {
+// proposal returns a proposal whose Done fails the test if it is called twice.
+func (c *responseCollector) proposal(command string, timeout time.Duration) *Proposal {
 	return &Proposal{
 		Command: []byte(command), Deadline: time.Now().Add(timeout),
 		Done: func(r Response) {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			if c.done[command]++; c.done[command] > 1 {
-				c.t.Errorf("Done of %q was called %d times", command, c.done[command])
+			c.done[command]++
+			if c.done[command] > 1 {
+				c.t.Errorf("Done of %q was called %d times, want once", command, c.done[command])
 			}
 			c.ch <- r
 		},
 	}
 }
 
-// next waits for one answer.
-func (c *collected) next() Response {
+// next waits for the next response.
+func (c *responseCollector) next() Response {
 	c.t.Helper()
 	select {
 	case r := <-c.ch:
 		return r
 	case <-time.After(20 * time.Second):
-		c.t.Fatal("no answer")
+		c.t.Fatal("no response within 20 seconds")
 		return Response{}
 	}
 }

@@ -18,26 +18,26 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-var claims = rapid.Custom(func(t *rapid.T) Claim {
+var genDemand = rapid.Custom(func(t *rapid.T) Claim {
 	return Claim{
 		Parked: allocator.Millis(rapid.Int64Range(0, maxLogTime).Draw(t, "parked")),
 		Units:  allocator.Quantity(rapid.Int64Range(0, int64(allocator.MaxOnHand)).Draw(t, "units")),
 	}
 })
 
-var requestItems = rapid.Custom(func(t *rapid.T) wireRequest {
+var genRequest = rapid.Custom(func(t *rapid.T) wireRequest {
 	return wireRequest{
 		noPull:     rapid.Bool().Draw(t, "final"),
 		redirected: rapid.Bool().Draw(t, "cleared"),
 		timeout:    time.Duration(rapid.Int64Range(0, int64(MaxTimeout/time.Millisecond)).Draw(t, "timeout")) * time.Millisecond,
 		wait:       time.Duration(rapid.Int64Range(0, int64(MaxTimeout/time.Millisecond)).Draw(t, "wait")) * time.Millisecond,
-		demands:    rapid.SliceOfN(claims, 0, MaxClaims).Draw(t, "claims"),
+		demands:    rapid.SliceOfN(genDemand, 0, MaxClaims).Draw(t, "claims"),
 		spanID:     rapid.SampledFrom([][]byte{nil, bytes.Repeat([]byte{7}, trace.IDLen)}).Draw(t, "span"),
 		command:    rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "command"),
 	}
 })
 
-var responses = rapid.Custom(func(t *rapid.T) Response {
+var genResponse = rapid.Custom(func(t *rapid.T) Response {
 	r := Response{
 		Outcome: Outcome(rapid.IntRange(int(Applied), int(Unknown)).Draw(t, "outcome")),
 		Reason:  Reason(rapid.IntRange(0, outcome.Reasons-1).Draw(t, "reason")),
@@ -55,10 +55,10 @@ var epoch = time.Date(2026, 11, 27, 18, 0, 0, 0, time.UTC)
 
 func TestRequestsRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		want := requestItems.Draw(t, "request")
+		want := genRequest.Draw(t, "request")
 		body := want.appendTo(nil)
 		if len(body) > want.size() {
-			t.Fatalf("%d bytes, more than the %d announced", len(body), want.size())
+			t.Fatalf("encoded %d bytes, want at most the announced %d", len(body), want.size())
 		}
 		got, err := decodeRequest(body)
 		if err != nil || !sameRequest(got, want) {
@@ -69,11 +69,11 @@ func TestRequestsRoundTrip(t *testing.T) {
 
 func TestResponsesRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		want := responses.Draw(t, "response")
+		want := genResponse.Draw(t, "response")
 		item := toWireResponse(want, epoch)
 		body := item.AppendTo(nil)
 		if len(body) > item.Size() {
-			t.Fatalf("%d bytes, more than the %d announced", len(body), item.Size())
+			t.Fatalf("encoded %d bytes, want at most the announced %d", len(body), item.Size())
 		}
 		if got, err := decodeResponse(body, epoch); err != nil || !sameResponse(got, want) {
 			t.Fatalf("got %+v (%v), want %+v", got, err, want)
@@ -81,7 +81,7 @@ func TestResponsesRoundTrip(t *testing.T) {
 	})
 }
 
-// sameResponse treats nil and empty results as the same.
+// sameResponse reports whether two responses are equal. It treats nil and empty results as the same.
 func sameResponse(a, b Response) bool {
 	sameResult := bytes.Equal(a.Result, b.Result)
 	a.Result, b.Result = nil, nil
@@ -90,8 +90,8 @@ func sameResponse(a, b Response) bool {
 	return sameResult && sameSince && reflect.DeepEqual(a, b)
 }
 
-// TestFrameFormat compares frames with those that nodes write in format 3: nodes of different versions
-// must understand each other.
+// TestFrameFormat compares frames with those that nodes write in format 3, because nodes of different releases must
+// understand each other.
 func TestFrameFormat(t *testing.T) {
 	request := wireRequest{noPull: true, timeout: 2 * time.Second, command: []byte("cmd")}
 	response := toWireResponse(Response{
@@ -114,7 +114,7 @@ func TestFrameFormat(t *testing.T) {
 	}
 }
 
-func TestDamageIsRefused(t *testing.T) {
+func TestMalformedFramesAreRejected(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		response bool
@@ -123,19 +123,19 @@ func TestDamageIsRefused(t *testing.T) {
 	}{
 		{"unknown flag", false, []byte{flagRedirected << 1, 0}, errUnknownFlags},
 		{"wait too long", false, []byte{flagWait, 0, 0xff, 0xff, 0xff, 0x7f}, errOutOfRange},
-		{"parked beyond all time", false, append(append([]byte{flagDemands, 0, 1}, bytes.Repeat([]byte{0xff}, 8)...), 0x7f, 0), errOutOfRange},
-		{"too many claims", false, []byte{flagDemands, 0, MaxClaims + 1, 0, 0}, errOutOfRange},
+		{"waiting time out of range", false, append(append([]byte{flagDemands, 0, 1}, bytes.Repeat([]byte{0xff}, 8)...), 0x7f, 0), errOutOfRange},
+		{"too many demands", false, []byte{flagDemands, 0, MaxClaims + 1, 0, 0}, errOutOfRange},
 		{"timeout too long", false, []byte{0, 0xff, 0xff, 0xff, 0x7f}, errOutOfRange},
 		{"command longer than allowed", false, make([]byte, allocator.MaxCommandLen+3), errOutOfRange},
 		{"endless number", false, append([]byte{0}, bytes.Repeat([]byte{0xff}, 12)...), errOutOfRange},
-		{"cut span", false, []byte{flagSpan, 0, 1, 2}, errTruncated},
-		{"cut", false, []byte{flagDemands, 0, 1, 3}, errTruncated},
+		{"truncated span", false, []byte{flagSpan, 0, 1, 2}, errTruncated},
+		{"truncated demand", false, []byte{flagDemands, 0, 1, 3}, errTruncated},
 		{"shard out of range", true, []byte{1, 0, 0x80, 0x08, 0, 0}, errOutOfRange},
 		{"no outcome", true, []byte{0, 0, 0, 0, 0}, errUnknownOutcome},
 		{"unknown reason", true, []byte{1, 200, 0, 0, 0}, errUnknownOutcome},
 		{"leader too long", true, append([]byte{1, 0, 0, 200}, bytes.Repeat([]byte{'a'}, 220)...), errOutOfRange},
 		{"result longer than allowed", true, append([]byte{1, 0, 0, 0, 0}, make([]byte, MaxResultLen+1)...), errOutOfRange},
-		{"cut answer", true, []byte{1, 0, 0, 2, 'n'}, errTruncated},
+		{"truncated response", true, []byte{1, 0, 0, 2, 'n'}, errTruncated},
 	} {
 		var err error
 		if c.response {
@@ -149,28 +149,28 @@ func TestDamageIsRefused(t *testing.T) {
 	}
 }
 
-func TestAnswersThatDoNotFitBecomeUnknown(t *testing.T) {
+func TestUnencodableResponsesBecomeUnknown(t *testing.T) {
 	for name, r := range map[string]Response{
 		"result too long": {Outcome: Applied, Result: make([]byte, MaxResultLen+1)},
 		"no outcome":      {},
 		"unknown reason":  {Outcome: NotApplied, Reason: Reason(outcome.Reasons)},
 	} {
 		if got := toWireResponse(r, epoch); got.Outcome != Unknown || got.Reason != ReasonInvalid || got.Result != nil {
-			t.Errorf("%s: got %+v", name, got.Response)
+			t.Errorf("%s: got %+v, want Unknown with ReasonInvalid and no result", name, got.Response)
 		}
 	}
 	long := Response{Outcome: NotApplied, Reason: ReasonNotLeader, Leader: NodeID(strings.Repeat("n", MaxNodeIDLen+1))}
 	if got := toWireResponse(long, epoch); got.Outcome != NotApplied || got.Leader != "" {
-		t.Errorf("a hint that is too long must be left out: %+v", got.Response)
+		t.Errorf("got %+v, want NotApplied without the oversized leader hint", got.Response)
 	}
 }
 
-// Memory limits for decoding a frame: a claim is two bytes, and becomes sixteen in a growing list;
-// a leader's name is copied. That took 13 bytes per byte.
-const framePerByte, frameAlways = 32, 32 << 10
+// These are the allocation limits for decoding a frame. A demand of two bytes becomes sixteen in a growing slice,
+// and a leader's name is copied. The measured worst case is 13 bytes per input byte.
+const framePerByte, frameBaseBytes = 32, 32 << 10
 
-// FuzzProposals decodes arbitrary bytes with both decoders. They must not panic, and accepted data
-// must be within the limits and equal after another round.
+// FuzzProposals decodes arbitrary bytes with both decoders, which must not panic. Accepted data must be within the
+// limits, and must survive a round trip.
 func FuzzProposals(f *testing.F) {
 	f.Add(wireRequest{noPull: true, timeout: time.Second, wait: time.Minute, command: []byte("abc")}.appendTo(nil))
 	f.Add(wireRequest{demands: make([]Claim, MaxClaims)}.appendTo(nil))
@@ -179,13 +179,13 @@ func FuzzProposals(f *testing.F) {
 		var item wireRequest
 		var r Response
 		var errRequest, errResponse error
-		fuzzing.InProportion(t, body, framePerByte, frameAlways, func() {
+		fuzzing.InProportion(t, body, framePerByte, frameBaseBytes, func() {
 			item, errRequest = decodeRequest(body)
 			r, errResponse = decodeResponse(body, epoch)
 		})
 		if errRequest == nil {
 			if item.timeout > MaxTimeout || item.wait > MaxTimeout || len(item.demands) > MaxClaims || len(item.command) > allocator.MaxCommandLen {
-				t.Errorf("took %+v", item)
+				t.Errorf("decoded request %+v, want one within the limits", item)
 			}
 			if got, err := decodeRequest(item.appendTo(nil)); err != nil || !sameRequest(got, item) {
 				t.Errorf("request changed: %+v, then %+v (%v)", item, got, err)
@@ -193,7 +193,7 @@ func FuzzProposals(f *testing.F) {
 		}
 		if errResponse == nil {
 			if len(r.Leader) > MaxNodeIDLen || len(r.Result) > MaxResultLen {
-				t.Errorf("took %+v", r)
+				t.Errorf("decoded response %+v, want one within the limits", r)
 			}
 			if got, err := decodeResponse(toWireResponse(r, epoch).AppendTo(nil), epoch); err != nil || !sameResponse(got, r) {
 				t.Errorf("response changed: %+v, then %+v (%v)", r, got, err)

@@ -8,27 +8,27 @@ import (
 	"stockade/allocator"
 )
 
-// countedLevels answers with how often it was asked.
-type countedLevels struct{ asked uint64 }
+// countingLevelStream is a LevelStream that reports its number of polls in AsOfProbe.
+type countingLevelStream struct{ polls uint64 }
 
-func (l *countedLevels) Poll(_ context.Context, r LevelsRequest) (LevelsReply, error) {
-	l.asked++
-	levels := ShardLevels{Shard: 1, AsOf: l.asked, Changed: []allocator.BucketReport{{Shard: 1, SKU: r.Add[0]}}}
+func (l *countingLevelStream) Poll(_ context.Context, r LevelsRequest) (LevelsReply, error) {
+	l.polls++
+	levels := ShardLevels{Shard: 1, AsOf: l.polls, Changed: []allocator.BucketReport{{Shard: 1, SKU: r.Add[0]}}}
 	return LevelsReply{Probe: r.Probe, Shards: []ShardLevels{levels}}, nil
 }
 
-// TestStreamsOfLevels opens more streams than a connection may have: the oldest
-// ends at once, the others with the connection.
-func TestStreamsOfLevels(t *testing.T) {
-	node := &fakeNode{status: leads("n1", 1, 0), levels: func() (LevelStream, error) { return new(countedLevels), nil }}
-	w := serve(t, node)
-	c := connected(t, w.client(t, "n1"))
+// TestLevelStreamLifetime opens more streams than a connection allows. The oldest must end immediately, and the
+// others must end with the connection.
+func TestLevelStreamLifetime(t *testing.T) {
+	node := &fakeNode{status: leaderStatus("n1", 1, 0), levels: func() (LevelStream, error) { return new(countingLevelStream), nil }}
+	w := startServer(t, node)
+	c := waitConnected(t, w.client(t, "n1"))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	poll := func(s LevelStream, probe uint64) error {
 		reply, err := s.Poll(ctx, LevelsRequest{Probe: probe, Add: []allocator.SKU{"a"}})
 		if err == nil && (reply.Probe != probe || reply.Shards[0].AsOf != probe || reply.Shards[0].Changed[0].SKU != "a") {
-			t.Errorf("question %d is answered by %+v", probe, reply)
+			t.Errorf("poll %d returned %+v, want the same probe number and SKU a", probe, reply)
 		}
 		return err
 	}
@@ -54,16 +54,16 @@ func TestStreamsOfLevels(t *testing.T) {
 		t.Error(err)
 	}
 	if poll(streams[0], 4) == nil {
-		t.Error("there is no end of streams")
+		t.Error("the oldest stream still works after the limit was exceeded")
 	}
 	if err := poll(streams[1], 4); err != nil {
 		t.Error(err)
 	}
-	w.cut(false)
+	w.breakConns(false)
 	if poll(streams[1], 5) == nil {
-		t.Error("a stream goes on without its connection")
+		t.Error("a stream still works after its connection was closed")
 	}
-	connected(t, c)
+	waitConnected(t, c)
 	if err := poll(open(), 1); err != nil {
 		t.Error(err)
 	}

@@ -15,7 +15,7 @@ import (
 
 // testPort serves a node like its peer port: proposals over peernet, reads over HTTP.
 type testPort struct {
-	net.Listener // of HTTP's connections
+	net.Listener // Accept returns only the HTTP connections.
 	from         net.Listener
 	http         chan net.Conn
 	server       *http.Server
@@ -35,7 +35,7 @@ func openPort(l net.Listener, node Node) *testPort {
 	return p
 }
 
-// accept determines the type of each connection.
+// accept passes each connection to peernet or to the HTTP server, according to its first bytes.
 func (p *testPort) accept() {
 	defer close(p.http)
 	for {

@@ -34,6 +34,7 @@ var fullReservation = allocator.Reservation{
 
 // TestDocumentFixtures checks that nodes of other releases understand every request and response.
 func TestDocumentFixtures(t *testing.T) {
+	// The field names are the keys of the fixture files, and must not change.
 	type documents struct {
 		Buckets          BucketsRequest
 		BucketsAnswer    []BucketAnswer
@@ -59,15 +60,15 @@ func TestDocumentFixtures(t *testing.T) {
 	formattest.Documents[documents](t, "released")
 }
 
-// TestReports: a report arrives as it is, unless nobody could compute with it.
-func TestReports(t *testing.T) {
+// TestReportValidation checks that a valid bucket report arrives unchanged, and that an invalid one is rejected.
+func TestReportValidation(t *testing.T) {
 	report := fullReport
 	node := &fakeNode{
-		status:  leads("n1", 1, 0),
+		status:  leaderStatus("n1", 1, 0),
 		buckets: func(BucketsRequest) ([]BucketAnswer, error) { return []BucketAnswer{{Shard: 3, Report: &report}}, nil },
-		levels:  func() (LevelStream, error) { return levelsOf{&report}, nil },
+		levels:  func() (LevelStream, error) { return fixedLevelStream{&report}, nil },
 	}
-	c := connected(t, serve(t, node).client(t, "n1"))
+	c := waitConnected(t, startServer(t, node).client(t, "n1"))
 	read := func() (allocator.BucketReport, error) {
 		stream, err := c.Levels(t.Context())
 		if err != nil {
@@ -76,13 +77,13 @@ func TestReports(t *testing.T) {
 		levels, levelsErr := stream.Poll(t.Context(), LevelsRequest{Probe: 1})
 		a, err := c.Buckets(t.Context(), BucketsRequest{SKU: "sku-1"})
 		if (levelsErr == nil) != (err == nil) {
-			t.Fatalf("of the bucket: %v, of the level: %v", err, levelsErr)
+			t.Fatalf("the bucket read returned %v and the level poll returned %v, want both to succeed or fail", err, levelsErr)
 		}
 		if err != nil {
 			return allocator.BucketReport{}, err
 		}
 		if !reflect.DeepEqual(levels.Shards[0].Changed[0], *a[0].Report) {
-			t.Errorf("as a level it is %+v", levels)
+			t.Errorf("the level poll returned %+v, want the report %+v", levels, *a[0].Report)
 		}
 		return *a[0].Report, nil
 	}
@@ -95,24 +96,25 @@ func TestReports(t *testing.T) {
 		report = fullReport
 		change()
 		if _, err := read(); !errors.Is(err, errInvalidReport) {
-			t.Errorf("%+v was taken: %v", report, err)
+			t.Errorf("reading %+v returned %v, want errInvalidReport", report, err)
 		}
 	}
 }
 
-// levelsOf is a LevelStream that has one report.
-type levelsOf struct{ report *allocator.BucketReport }
+// fixedLevelStream is a LevelStream that always returns the same report.
+type fixedLevelStream struct{ report *allocator.BucketReport }
 
-func (l levelsOf) Poll(context.Context, LevelsRequest) (LevelsReply, error) {
+func (l fixedLevelStream) Poll(context.Context, LevelsRequest) (LevelsReply, error) {
 	return LevelsReply{Shards: []ShardLevels{{Changed: []allocator.BucketReport{*l.report}}}}, nil
 }
 
-// TestEventsTravel: events arrive in parts, until there are no more, the node fails, or nobody wants them.
-func TestEventsTravel(t *testing.T) {
+// TestEventsAreStreamed checks that events arrive in chunks until they end, the consumer returns an error, or the
+// node fails.
+func TestEventsAreStreamed(t *testing.T) {
 	broken := errors.New("it broke")
 	parts := []string{"one", strings.Repeat("two", 50_000), "three"}
 	var fails error
-	node := &fakeNode{status: leads("n1", 1, 0), events: func(r EventsRequest, consume func([]byte) error) (EventsAnswer, error) {
+	node := &fakeNode{status: leaderStatus("n1", 1, 0), events: func(r EventsRequest, consume func([]byte) error) (EventsAnswer, error) {
 		for _, p := range parts {
 			if err := consume([]byte(p)); err != nil {
 				return EventsAnswer{}, err
@@ -120,7 +122,7 @@ func TestEventsTravel(t *testing.T) {
 		}
 		return EventsAnswer{Next: r.From}, fails
 	}}
-	c := connected(t, serve(t, node).client(t, "n1"))
+	c := waitConnected(t, startServer(t, node).client(t, "n1"))
 	var got []string
 	read := func(refuse error) (EventsAnswer, error) {
 		got = nil
@@ -130,41 +132,41 @@ func TestEventsTravel(t *testing.T) {
 		})
 	}
 	if a, err := read(nil); err != nil || a.Next != events.Now || !reflect.DeepEqual(got, parts) {
-		t.Errorf("%d parts, %+v, %v", len(got), a, err)
+		t.Errorf("got %d chunks and %+v, %v, want all 3 chunks and the requested position", len(got), a, err)
 	}
 	if _, err := read(broken); !errors.Is(err, broken) || len(got) != 1 {
-		t.Errorf("%d parts were refused: %v", len(got), err)
+		t.Errorf("got %d chunks and %v, want 1 chunk and the consumer's error", len(got), err)
 	}
 	fails = broken
 	if _, err := read(nil); err == nil {
-		t.Error("what the node broke off looks complete")
+		t.Error("the read succeeded although the node failed, want an error")
 	}
 }
 
-// strict fails the test when it is asked for more than the limits.
-func strict(t *testing.T) *fakeNode {
+// limitCheckingNode returns a node that fails the test if it receives a request that exceeds the limits.
+func limitCheckingNode(t *testing.T) *fakeNode {
 	return &fakeNode{
 		buckets: func(r BucketsRequest) ([]BucketAnswer, error) {
 			if len(r.Shards) > MaxBucketsPerRequest || !allocator.ValidSKU(r.SKU) {
-				t.Errorf("asked for %d buckets of %q", len(r.Shards), r.SKU)
+				t.Errorf("got a request for %d buckets of %q, want it rejected by validation", len(r.Shards), r.SKU)
 			}
 			return nil, nil
 		},
 		skus: func(r SKUsRequest) (SKUsAnswer, error) {
 			if r.Limit > MaxSKUsPerRequest {
-				t.Errorf("asked for %d SKUs", r.Limit)
+				t.Errorf("got a request for %d SKUs, want it rejected by validation", r.Limit)
 			}
 			return SKUsAnswer{}, nil
 		},
-		levels: func() (LevelStream, error) { return new(countedLevels), nil },
+		levels: func() (LevelStream, error) { return new(countingLevelStream), nil },
 	}
 }
 
-// Memory limits for decoding: an empty object is three bytes with its comma, and becomes a struct in a list that
-// grows.
-const requestPerByte, levelsPerByte, always = 256, 1024, 128 << 10
+// These are the allocation limits for decoding. An empty object takes three bytes with its comma, and becomes a
+// struct in a growing slice.
+const requestPerByte, levelsPerByte, baseBytes = 256, 1024, 128 << 10
 
-// FuzzRequests sends anything to the peer port, as strangers can.
+// FuzzRequests passes arbitrary request bodies to the handlers of the peer port.
 func FuzzRequests(f *testing.F) {
 	paths := []string{"/buckets", "/reservation", "/skus", "/exist", "/open", "/samples", "/status", "/events"}
 	for i, r := range []any{
@@ -179,20 +181,21 @@ func FuzzRequests(f *testing.F) {
 		f.Add(byte(i), b)
 	}
 	f.Fuzz(func(t *testing.T, which byte, body []byte) {
-		node := strict(t)
-		if which %= byte(len(paths) + 1); int(which) == len(paths) {
+		node := limitCheckingNode(t)
+		which %= byte(len(paths) + 1)
+		if int(which) == len(paths) {
 			s := levelServer{node: node, streams: make(map[*peernet.Conn][]*serverLevelStream)}
-			fuzzing.InProportion(t, body, requestPerByte, always, func() { _, _ = s.handlePoll(t.Context(), nil, body) })
+			fuzzing.InProportion(t, body, requestPerByte, baseBytes, func() { _, _ = s.handlePoll(t.Context(), nil, body) })
 			return
 		}
 		mux := http.NewServeMux()
 		Register(mux, node)
 		r, w := httptest.NewRequest(http.MethodPost, paths[which], bytes.NewReader(body)), httptest.NewRecorder()
-		fuzzing.InProportion(t, body, requestPerByte, always, func() { mux.ServeHTTP(w, r) })
+		fuzzing.InProportion(t, body, requestPerByte, baseBytes, func() { mux.ServeHTTP(w, r) })
 	})
 }
 
-// FuzzLevels reads what may be the levels of another node.
+// FuzzLevels decodes arbitrary data as the response to a level poll.
 func FuzzLevels(f *testing.F) {
 	b, err := peerhttp.Encode(LevelsReply{Shards: []ShardLevels{{Shard: 3, AsOf: 2, Changed: []allocator.BucketReport{fullReport}}}, Terms: []ShardTerm{{3, 8}}})
 	if err != nil {
@@ -201,6 +204,6 @@ func FuzzLevels(f *testing.F) {
 	f.Add(b)
 	f.Add([]byte(`{"Shards":[{"Changed":[` + strings.Repeat("{},", 5000) + `{}]}]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		fuzzing.InProportion(t, data, levelsPerByte, always, func() { _, _ = decodeLevels(data) })
+		fuzzing.InProportion(t, data, levelsPerByte, baseBytes, func() { _, _ = decodeLevels(data) })
 	})
 }

@@ -8,7 +8,8 @@ import (
 	"stockade/allocator/ledger"
 )
 
-// BenchmarkSKUs reads pages of 100 all over a catalogue, and searches it for what it does not have.
+// BenchmarkSKUs reads pages of 100 SKUs from all over a catalog, and searches the catalog for a word that it does
+// not contain.
 func BenchmarkSKUs(b *testing.B) {
 	for _, size := range []int{10_000, 1_000_000} {
 		s, err := ledger.New(ledger.Config{Shards: 1})

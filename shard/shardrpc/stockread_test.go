@@ -60,7 +60,7 @@ func TestReadStockFromNodesOfEveryFormat(t *testing.T) {
 		t.Run(fmt.Sprint("format ", version), func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
 				var requests atomic.Int64
-				d := twoNodes(stockNode(t, 6, &requests), stockNode(t, version, &requests))
+				d := newTwoNodeDispatcher(stockNode(t, 6, &requests), stockNode(t, version, &requests))
 				defer d.Directory().Close()
 				synctest.Wait()
 				results := d.ReadStock(t.Context(), StockQuery{SKUs: stockSKUs, Strong: true})
@@ -90,7 +90,7 @@ func TestReadStockDoesNotWaitForAnElection(t *testing.T) {
 			}
 			return responses, nil
 		}}
-		d := twoNodes(stockNode(t, 6, new(atomic.Int64)), leaderless)
+		d := newTwoNodeDispatcher(stockNode(t, 6, new(atomic.Int64)), leaderless)
 		defer d.Directory().Close()
 		synctest.Wait()
 		started := time.Now()
@@ -108,7 +108,7 @@ func TestSlowStockReadReportsAPartialResultFirst(t *testing.T) {
 			<-time.After(time.Second)
 			return fast.buckets(request)
 		}}
-		d := twoNodes(fast, slow)
+		d := newTwoNodeDispatcher(fast, slow)
 		defer d.Directory().Close()
 		synctest.Wait()
 		partialReports := 0

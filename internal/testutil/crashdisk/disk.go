@@ -298,8 +298,8 @@ func (s *endSync) apply(d *Disk) error {
 	}
 	n.durable = w.names
 	n.changes = slices.Clone(n.changes[w.changes:])
-	for no, other := range d.syncs { // Adjust the other pending fsyncs to the shortened list of changes.
-		if other.node == n && no != s.id {
+	for id, other := range d.syncs { // Adjust the other pending fsyncs to the shortened list of changes.
+		if other.node == n && id != s.id {
 			other.changes = max(0, other.changes-w.changes)
 		}
 	}

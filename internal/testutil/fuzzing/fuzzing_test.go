@@ -7,49 +7,49 @@ import (
 	"stockade/internal/testutil/fuzzing"
 )
 
-// witness is a testing.TB that records a failure.
-type witness struct {
+// failureRecorder is a testing.TB that records a failure.
+type failureRecorder struct {
 	testing.TB
 	failed bool
 }
 
-func (w *witness) Helper()               {}
-func (w *witness) Errorf(string, ...any) { w.failed = true }
+func (w *failureRecorder) Helper()               {}
+func (w *failureRecorder) Errorf(string, ...any) { w.failed = true }
 
-var sink []byte // keeps what is allocated off the stack
+var sink []byte // forces allocations onto the heap
 
-// believing decodes a length and as many bytes, but allocates before it checks the length;
-// careful checks first.
-func believing(input []byte) {
+// decodeUnchecked decodes a length and that many bytes, and allocates without checking the length.
+func decodeUnchecked(input []byte) {
 	sink = make([]byte, binary.LittleEndian.Uint32(input))
 	copy(sink, input[4:])
 }
 
-func careful(input []byte) {
+// decodeChecked is like decodeUnchecked, but checks the length before it allocates.
+func decodeChecked(input []byte) {
 	if n := int(binary.LittleEndian.Uint32(input)); n <= len(input)-4 {
 		sink = append([]byte(nil), input[4:4+n]...)
 	}
 }
 
-// TestInProportion: a false length of 16 MiB must be detected with usual limits.
-func TestInProportion(t *testing.T) {
-	lie := binary.LittleEndian.AppendUint32(nil, 1<<24)
-	truth := append(binary.LittleEndian.AppendUint32(nil, 1<<20), make([]byte, 1<<20)...)
+// TestCheckAllocationBound checks that typical limits detect a decoder that trusts a false length of 16 MiB.
+func TestCheckAllocationBound(t *testing.T) {
+	falseLength := binary.LittleEndian.AppendUint32(nil, 1<<24)
+	trueLength := append(binary.LittleEndian.AppendUint32(nil, 1<<20), make([]byte, 1<<20)...)
 	for _, c := range []struct {
 		name   string
 		input  []byte
 		decode func([]byte)
 		fails  bool
 	}{
-		{"a length that is believed", lie, believing, true},
-		{"a length that is looked at", lie, careful, false},
-		{"as many bytes as it says", truth, careful, false},
-		{"the same, believed", truth, believing, false},
+		{"false length, unchecked", falseLength, decodeUnchecked, true},
+		{"false length, checked", falseLength, decodeChecked, false},
+		{"true length, checked", trueLength, decodeChecked, false},
+		{"true length, unchecked", trueLength, decodeUnchecked, false},
 	} {
-		w := &witness{TB: t}
+		w := &failureRecorder{TB: t}
 		fuzzing.InProportion(w, c.input, 2, 1<<20, func() { c.decode(c.input) })
 		if w.failed != c.fails {
-			t.Errorf("%s: failed %v", c.name, w.failed)
+			t.Errorf("%s: the check failed = %v, want %v", c.name, w.failed, c.fails)
 		}
 	}
 }
@@ -57,9 +57,9 @@ func TestInProportion(t *testing.T) {
 func TestAllocated(t *testing.T) {
 	const size = 1 << 20
 	if took := fuzzing.Allocated(func() { sink = make([]byte, size) }); took < size || took > 2*size {
-		t.Errorf("%d bytes taken, want about %d", took, size)
+		t.Errorf("Allocated returned %d, want about %d", took, size)
 	}
 	if took := fuzzing.Allocated(func() {}); took > size {
-		t.Errorf("%d bytes taken for nothing", took)
+		t.Errorf("Allocated returned %d for an empty function, want at most %d", took, size)
 	}
 }

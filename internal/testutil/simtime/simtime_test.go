@@ -9,8 +9,8 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// TestDueTimers has goroutines look at timers that are due, which ended the process
-// under the race detector while more than one processor did so.
+// TestDueTimers polls due timers from several goroutines. Under the race detector, this crashes the process unless
+// GOMAXPROCS is 1.
 func TestDueTimers(t *testing.T) {
 	before := runtime.GOMAXPROCS(0)
 	simtime.Test(t, func(t *testing.T) {
@@ -22,7 +22,7 @@ func TestDueTimers(t *testing.T) {
 					select {
 					case <-due.C:
 					default:
-						t.Error("a timer of no time is not due")
+						t.Error("a timer with a zero duration has not fired")
 					}
 				}
 			})
@@ -30,6 +30,6 @@ func TestDueTimers(t *testing.T) {
 		fired.Wait()
 	})
 	if after := runtime.GOMAXPROCS(0); after != before {
-		t.Errorf("%d processors, before it were %d", after, before)
+		t.Errorf("GOMAXPROCS is %d after the bubble, want %d", after, before)
 	}
 }

@@ -16,17 +16,17 @@ import (
 
 const fileName = "segment"
 
-// rig is a disk with one file.
-type rig struct {
+// testDisk is a simulated disk with one open file.
+type testDisk struct {
 	t    *testing.T
 	dir  string
 	disk *Disk
 	file wal.File
 }
 
-func newRig(t *testing.T, seed uint64) *rig {
+func newTestDisk(t *testing.T, seed uint64) *testDisk {
 	t.Helper()
-	r := &rig{t: t, dir: t.TempDir(), disk: New(seed, func() time.Duration { return 0 })}
+	r := &testDisk{t: t, dir: t.TempDir(), disk: New(seed, func() time.Duration { return 0 })}
 	r.must(r.disk.Create(filepath.Join(r.dir, fileName), 4*sectorSize))
 	f, err := r.disk.Open(filepath.Join(r.dir, fileName))
 	r.must(err)
@@ -35,59 +35,59 @@ func newRig(t *testing.T, seed uint64) *rig {
 	return r
 }
 
-func (r *rig) must(err error) {
+func (r *testDisk) must(err error) {
 	r.t.Helper()
 	if err != nil {
 		r.t.Fatal(err)
 	}
 }
 
-func (r *rig) write(b byte, at int64, length int) {
+func (r *testDisk) write(b byte, at int64, length int) {
 	r.t.Helper()
 	_, err := r.file.WriteAt(bytes.Repeat([]byte{b}, length), at)
 	r.must(err)
 }
 
-// crash turns the power off and returns what is left of the file.
-func (r *rig) crash(left Leftover) []byte {
+// crash simulates a power failure, and returns the surviving content of the file.
+func (r *testDisk) crash(mode Leftover) []byte {
 	r.t.Helper()
 	to := r.t.TempDir()
 	content, err := os.ReadFile(filepath.Join(r.dir, fileName))
 	r.must(err)
 	r.must(os.WriteFile(filepath.Join(to, fileName), content, 0o600))
 	r.disk.PowerOff()
-	_, err = r.disk.Lose(r.dir, to, left)
+	_, err = r.disk.Lose(r.dir, to, mode)
 	r.must(err)
 	content, err = os.ReadFile(filepath.Join(to, fileName))
 	r.must(err)
 	return content
 }
 
-func TestWhatIsSyncedStays(t *testing.T) {
-	r := newRig(t, 1)
+func TestSyncedDataSurvives(t *testing.T) {
+	r := newTestDisk(t, 1)
 	r.write('a', 0, 700)
 	r.must(r.file.Sync())
 	r.write('b', 600, 700)
 	got := r.crash(Nothing)
 	if want := bytes.Repeat([]byte{'a'}, 700); !bytes.Equal(got[:700], want) || got[700] != 0 {
-		t.Errorf("left: %q", got[:1300])
+		t.Errorf("the crash left %q, want only the 700 synced bytes", got[:1300])
 	}
 }
 
-func TestWhatIsNotSyncedMayStay(t *testing.T) {
-	r := newRig(t, 1)
+func TestUnsyncedDataMaySurvive(t *testing.T) {
+	r := newTestDisk(t, 1)
 	r.must(r.file.Sync())
 	r.write('b', 0, 700)
 	if got := r.crash(Everything); !bytes.Equal(got[:700], bytes.Repeat([]byte{'b'}, 700)) {
-		t.Errorf("left: %q", got[:700])
+		t.Errorf("the crash left %q, want the 700 unsynced bytes", got[:700])
 	}
 }
 
-// Some of the sectors of a write that was not synced make it, each as a whole.
+// Each sector of an unsynced write either survives completely or is lost completely.
 func TestTornWrite(t *testing.T) {
 	torn := 0
 	for seed := range uint64(20) {
-		r := newRig(t, seed)
+		r := newTestDisk(t, seed)
 		r.must(r.file.Sync())
 		r.write('b', 0, 4*sectorSize)
 		got := r.crash(Sectors)
@@ -98,7 +98,7 @@ func TestTornWrite(t *testing.T) {
 			case bytes.Equal(part, bytes.Repeat([]byte{'b'}, sectorSize)):
 				made++
 			case !bytes.Equal(part, make([]byte, sectorSize)):
-				t.Fatalf("a sector is torn: %q", part)
+				t.Fatalf("a sector contains %q, want all old or all new bytes", part)
 			}
 		}
 		if made > 0 && made < 4 {
@@ -110,35 +110,34 @@ func TestTornWrite(t *testing.T) {
 	}
 }
 
-// What a failed sync should have written is not written by the next one, unless
-// somebody writes it again.
-func TestFailedSyncForgets(t *testing.T) {
-	r := newRig(t, 1)
+// The next fsync does not write the data of a failed fsync, unless that sector is written again.
+func TestFailedSyncDropsDirtyData(t *testing.T) {
+	r := newTestDisk(t, 1)
 	r.must(r.file.Sync())
 	r.write('a', 0, sectorSize)
 	r.write('a', sectorSize, sectorSize)
 	r.disk.Fail(true)
 	if err := r.file.Sync(); !errors.Is(err, syscall.EIO) {
-		t.Fatalf("sync: %v", err)
+		t.Fatalf("Sync returned %v, want EIO", err)
 	}
 	r.disk.Fail(false)
 	r.write('b', sectorSize, 1)
 	r.must(r.file.Sync())
 	got := r.crash(Everything)
 	if got[0] != 0 || got[sectorSize] != 'b' || got[sectorSize+1] != 'a' {
-		t.Errorf("left: %q and %q", got[0], got[sectorSize:sectorSize+2])
+		t.Errorf("the sectors start with %q and %q, want a zero and ba", got[0], got[sectorSize:sectorSize+2])
 	}
 }
 
-func TestFullDiskTakesPart(t *testing.T) {
-	r := newRig(t, 1)
+func TestFullDiskWritesPartially(t *testing.T) {
+	r := newTestDisk(t, 1)
 	r.disk.Fill(true)
 	n, err := r.file.WriteAt(make([]byte, 2*sectorSize), 100)
 	if n != sectorSize-100 || !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("%d bytes, %v", n, err)
+		t.Errorf("WriteAt returned %d, %v, want %d, ENOSPC", n, err, sectorSize-100)
 	}
 	if err := r.disk.Create(filepath.Join(r.dir, "other"), 10); !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("create: %v", err)
+		t.Errorf("Create returned %v, want ENOSPC", err)
 	}
 	r.disk.Fill(false)
 	r.write('a', 0, 2*sectorSize)
@@ -146,19 +145,19 @@ func TestFullDiskTakesPart(t *testing.T) {
 
 func TestStalledSync(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		r := newRig(t, 1)
+		r := newTestDisk(t, 1)
 		r.disk.Stall(true)
 		synced := make(chan error, 1)
 		go func() { synced <- r.file.Sync() }()
 		synctest.Wait()
 		select {
 		case err := <-synced:
-			t.Errorf("it did not wait: %v", err)
+			t.Errorf("Sync returned %v during the stall, want it to block", err)
 		default:
 		}
 		r.disk.PowerOff()
 		if err := <-synced; !errors.Is(err, syscall.EIO) {
-			t.Errorf("without power: %v", err)
+			t.Errorf("Sync returned %v after PowerOff, want EIO", err)
 		}
 	})
 }

@@ -10,37 +10,36 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// A log is emptied when it is another history than the newest snapshot, or when it ends before
-// it and so can't be continued. One that agrees stays.
-func TestLogIsMadeToFit(t *testing.T) {
+// Open empties a log that conflicts with the newest snapshot or ends before it, and keeps a consistent log.
+func TestLogIsReconciledWithSnapshot(t *testing.T) {
 	tests := map[string]struct {
 		first, last uint64 // of the log, whose entries are of term 1
 		snapshot    Last
-		left        uint64 // entries
+		left        uint64 // number of entries expected after Open
 		damaged     bool
 	}{
-		"the same history":           {1, 9, Last{5, 1}, 9, false},
-		"it goes on":                 {6, 9, Last{5, 1}, 4, false},
-		"another history":            {1, 9, Last{5, 2}, 0, false},
-		"another one that ends here": {1, 5, Last{5, 2}, 0, false},
-		"it ends before":             {1, 4, Last{5, 1}, 0, false},
-		"it is empty":                {0, 0, Last{5, 1}, 0, false},
-		"entries are missing":        {7, 9, Last{5, 1}, 3, true},
-		"no snapshot":                {1, 9, Last{}, 9, false},
-		"no snapshot and no start":   {2, 9, Last{}, 8, true},
+		"the log matches":              {1, 9, Last{5, 1}, 9, false},
+		"the log follows the snapshot": {6, 9, Last{5, 1}, 4, false},
+		"the log conflicts":            {1, 9, Last{5, 2}, 0, false},
+		"the last entry conflicts":     {1, 5, Last{5, 2}, 0, false},
+		"the log ends too early":       {1, 4, Last{5, 1}, 0, false},
+		"the log is empty":             {0, 0, Last{5, 1}, 0, false},
+		"entries are missing":          {7, 9, Last{5, 1}, 3, true},
+		"no snapshot":                  {1, 9, Last{}, 9, false},
+		"no snapshot and no start":     {2, 9, Last{}, 8, true},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			if tt.snapshot != (Last{}) {
-				write(t, open(t, dir), tt.snapshot)
+				writeSnapshot(t, openStore(t, dir), tt.snapshot)
 			}
-			cfg := config(dir)
+			cfg := testConfig(dir)
 			for i := tt.first; i > 0 && i <= tt.last; i++ {
 				check(t, cfg.Log.StoreLog(&raft.Log{Index: i, Term: 1}))
 			}
 			if _, err := Open(cfg); (err != nil) != tt.damaged {
-				t.Errorf("opened: %v", err)
+				t.Errorf("Open returned %v, want an error = %v", err, tt.damaged)
 			}
 			left := uint64(0)
 			for i := tt.first; i > 0 && i <= tt.last; i++ {
@@ -49,25 +48,25 @@ func TestLogIsMadeToFit(t *testing.T) {
 				}
 			}
 			if left != tt.left {
-				t.Errorf("%d entries are left", left)
+				t.Errorf("%d entries are left, want %d", left, tt.left)
 			}
 		})
 	}
 }
 
-// Hazard: a follower that has another entry at the end of a snapshot that it is sent keeps it,
-// and refuses whatever follows (hashicorp/raft issue 697). If this fails, the library has learned
-// to cut its log, and exitOnLogConflict may go.
-func TestRaftKeepsAnotherHistory(t *testing.T) {
+// This test documents a hazard in the library. A follower whose log conflicts with a received snapshot keeps the
+// conflicting entry, and rejects all later entries (hashicorp/raft issue 697). If the test fails, the library has
+// been fixed, and exitOnLogConflict can be removed.
+func TestRaftKeepsConflictingEntries(t *testing.T) {
 	for name, conflict := range map[string]bool{"another entry": true, "no entry": false} {
 		t.Run(name, func(t *testing.T) {
-			simtime.Test(t, func(t *testing.T) { install(t, conflict) })
+			simtime.Test(t, func(t *testing.T) { installSnapshotAndAppend(t, conflict) })
 		})
 	}
 }
 
-// install sends a follower a snapshot that ends with entry 2, and entry 3.
-func install(t *testing.T, conflict bool) {
+// installSnapshotAndAppend sends a follower a snapshot that ends with entry 2, followed by entry 3.
+func installSnapshotAndAppend(t *testing.T, conflict bool) {
 	leader, net := raft.NewInmemTransport("a")
 	follower, trans := raft.NewInmemTransport("b")
 	net.Connect(follower, trans)
@@ -84,7 +83,7 @@ func install(t *testing.T, conflict bool) {
 	defer func() { check(t, b.Shutdown().Error()) }()
 
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("a"), Addr: []byte(leader)}
-	state := []byte{0x90} // no entries, as the test's state machine writes them
+	state := []byte{0x90} // an empty list in the encoding of raft.MockFSM
 	var installed raft.InstallSnapshotResponse
 	check(t, net.InstallSnapshot("b", follower, &raft.InstallSnapshotRequest{
 		RPCHeader: header, SnapshotVersion: raft.SnapshotVersionMax, Term: 2, LastLogIndex: 2, LastLogTerm: 2,
@@ -95,6 +94,6 @@ func install(t *testing.T, conflict bool) {
 		RPCHeader: header, Term: 2, PrevLogEntry: 2, PrevLogTerm: 2, Entries: []*raft.Log{{Index: 3, Term: 2}},
 	}, &appended))
 	if !installed.Success || appended.Success == conflict {
-		t.Errorf("the snapshot was taken: %v, and what follows it: %v", installed.Success, appended.Success)
+		t.Errorf("snapshot accepted = %v and entry accepted = %v, want true and %v", installed.Success, appended.Success, !conflict)
 	}
 }

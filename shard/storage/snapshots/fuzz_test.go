@@ -13,18 +13,18 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// The most that opening snapshots may take: their metadata are read three times; a server of
-// nothing in a configuration is three bytes, and a struct in a list that grows. That took 155
-// bytes for each.
-const snapshotsPerByte, snapshotsAlways = 384, 256 << 10
+// These are the allocation limits for opening snapshots. The metadata is read three times, and an empty server in a
+// configuration takes three bytes but becomes a struct in a growing slice. The measured worst case is 155 bytes per
+// input byte.
+const snapshotsPerByte, snapshotsBaseBytes = 384, 256 << 10
 
-// FuzzSnapshotFiles opens a directory with what claims to be a snapshot: the directory's name,
-// the metadata, and their checksum, which with reseal is right all the same. What is opened is
-// the snapshot that the name says, or a left-over.
+// FuzzSnapshotFiles opens a snapshot with an arbitrary directory name, metadata and checksum. If reseal is true,
+// the checksum is recomputed to match. Open must report damage, open the snapshot that the name describes, or
+// remove it as incomplete.
 func FuzzSnapshotFiles(f *testing.F) {
 	const state = "state"
 	dir := f.TempDir()
-	name := write(f, open(f, dir), Last{17, 2})
+	name := writeSnapshot(f, openStore(f, dir), Last{17, 2})
 	written := filepath.Join(dir, snapshotsDir, name)
 	meta, sum := readFile(f, filepath.Join(written, metaFile)), readFile(f, filepath.Join(written, metaChecksumFile))
 	replaced := func(old, with string) []byte { return bytes.Replace(meta, []byte(old), []byte(with), 1) }
@@ -40,7 +40,7 @@ func FuzzSnapshotFiles(f *testing.F) {
 		dir := t.TempDir()
 		snapshot := filepath.Join(dir, snapshotsDir, name)
 		if name != filepath.Base(name) || os.MkdirAll(snapshot, 0o700) != nil {
-			return // no name of a directory
+			return // not a valid directory name
 		}
 		if reseal {
 			sum = metaChecksum(meta)
@@ -52,7 +52,7 @@ func FuzzSnapshotFiles(f *testing.F) {
 		}
 		var s *Store
 		var err error
-		fuzzing.InProportion(t, meta, snapshotsPerByte, snapshotsAlways, func() { s, err = Open(config(dir)) })
+		fuzzing.InProportion(t, meta, snapshotsPerByte, snapshotsBaseBytes, func() { s, err = Open(testConfig(dir)) })
 		var damage *wal.DamageError
 		switch {
 		case err != nil && !errors.As(err, &damage):
@@ -63,21 +63,21 @@ func FuzzSnapshotFiles(f *testing.F) {
 	})
 }
 
-// checkOpened checks that the only snapshot there is was opened, or removed as a left-over.
+// checkOpened checks that the only snapshot was either opened or removed as incomplete.
 func checkOpened(t *testing.T, s *Store, snapshot string) {
 	t.Helper()
 	list, err := s.List()
 	check(t, err)
 	if _, err := os.Stat(snapshot); err != nil {
 		if len(list) > 0 {
-			t.Errorf("%s was removed, and there is %+v", snapshot, list[0])
+			t.Errorf("%s was removed, but List returned %+v, want no snapshot", snapshot, list[0])
 		}
 		return
 	}
 	if len(list) == 0 {
-		t.Fatalf("%s is passed over", snapshot)
+		t.Fatalf("List skipped %s, want it listed or reported as damaged", snapshot)
 	}
 	if newest := list[0]; newest.ID != filepath.Base(snapshot) || s.Last() != (Last{newest.Index, newest.Term}) {
-		t.Errorf("%s is opened as %+v, last %+v", snapshot, newest, s.Last())
+		t.Errorf("%s was opened as %+v with last entry %+v, want them to match", snapshot, newest, s.Last())
 	}
 }

@@ -30,23 +30,23 @@ func readFile(t testing.TB, path string) []byte {
 	return b
 }
 
-// config is for a replica with an empty log.
-func config(dir string) Config {
+// testConfig returns the configuration of a replica with an empty log.
+func testConfig(dir string) Config {
 	return Config{
 		Dir: dir, Log: raft.NewInmemStore(), Logger: slog.New(slog.DiscardHandler),
 		Fatal: func(err error) { panic(err) }, Written: func(int64) {},
 	}
 }
 
-func open(t testing.TB, dir string) *Store {
+func openStore(t testing.TB, dir string) *Store {
 	t.Helper()
-	s, err := Open(config(dir))
+	s, err := Open(testConfig(dir))
 	check(t, err)
 	return s
 }
 
-// write writes a snapshot of one voter, and returns its name.
-func write(t testing.TB, s *Store, last Last) string {
+// writeSnapshot writes a snapshot with one voter, and returns its name.
+func writeSnapshot(t testing.TB, s *Store, last Last) string {
 	t.Helper()
 	_, transport := raft.NewInmemTransport("")
 	voters := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: "a.00000000", Address: "a.00000000"}}}
@@ -60,31 +60,31 @@ func write(t testing.TB, s *Store, last Last) string {
 
 func TestNewestSnapshotIsFound(t *testing.T) {
 	dir := t.TempDir()
-	s := open(t, dir)
+	s := openStore(t, dir)
 	if s.Last() != (Last{}) {
-		t.Errorf("an empty directory has %+v", s.Last())
+		t.Errorf("an empty directory has last entry %+v, want zero", s.Last())
 	}
-	for _, last := range []Last{{5, 1}, {9, 2}, {7, 2}} { // the leader's was on its way while another one was written
-		write(t, s, last)
+	for _, last := range []Last{{5, 1}, {9, 2}, {7, 2}} { // The leader's snapshot can arrive after a newer local one.
+		writeSnapshot(t, s, last)
 	}
-	if want := (Last{9, 2}); s.Last() != want || open(t, dir).Last() != want {
-		t.Errorf("the newest is %+v, and %+v when it is opened again", s.Last(), open(t, dir).Last())
+	if want := (Last{9, 2}); s.Last() != want || openStore(t, dir).Last() != want {
+		t.Errorf("the last entry is %+v, and %+v after reopening, want %+v", s.Last(), openStore(t, dir).Last(), want)
 	}
 }
 
-// A leader may send the snapshot that the replica has just written itself, or one twice.
+// A leader may send a snapshot of the same entry that the replica has just snapshotted, or send one snapshot twice.
 func TestSameSnapshotTwiceInAMillisecond(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		s := open(t, t.TempDir())
-		if first, second := write(t, s, Last{5, 1}), write(t, s, Last{5, 1}); first == second {
-			t.Errorf("both are called %s", first)
+		s := openStore(t, t.TempDir())
+		if first, second := writeSnapshot(t, s, Last{5, 1}), writeSnapshot(t, s, Last{5, 1}); first == second {
+			t.Errorf("both snapshots are named %s, want different names", first)
 		}
 	})
 }
 
-// Hazard: Raft falls back to an older snapshot, and with a log that was cut behind the newer
-// one it loses what was between. A damaged newest one is refused, whatever part is damaged.
-func TestDamagedSnapshotIsRefused(t *testing.T) {
+// Raft would fall back to an older snapshot, and lose the entries that were truncated after the newer one was
+// taken. Open must therefore reject damage in any part of the newest snapshot.
+func TestDamagedSnapshotIsRejected(t *testing.T) {
 	replace := func(name, from, to string) func(t *testing.T, snapshot string) {
 		return func(t *testing.T, snapshot string) {
 			path := filepath.Join(snapshot, name)
@@ -107,69 +107,69 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 	for name, damage := range damages {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			s := open(t, dir)
+			s := openStore(t, dir)
 			for _, last := range []Last{{3, 1}, {5, 1}} {
-				write(t, s, last)
+				writeSnapshot(t, s, last)
 			}
-			newest := filepath.Join(dir, snapshotsDir, write(t, s, Last{9, 2}))
+			newest := filepath.Join(dir, snapshotsDir, writeSnapshot(t, s, Last{9, 2}))
 			damage(t, newest)
-			_, err := Open(config(dir))
+			_, err := Open(testConfig(dir))
 			var found *wal.DamageError
 			if !errors.As(err, &found) || !strings.HasPrefix(found.Path, newest) {
-				t.Errorf("%s: %v", newest, err)
+				t.Errorf("Open returned %v, want a DamageError for %s", err, newest)
 			}
 		})
 	}
 }
 
-// TestMetadataAreSealed flips a bit of each byte: what Raft reads is what was written, or
-// it is damaged. Without a checksum they are believed.
-func TestMetadataAreSealed(t *testing.T) {
+// TestMetadataChecksum flips one bit in each byte of the metadata, and checks that Open detects it. Metadata
+// without a checksum is accepted.
+func TestMetadataChecksum(t *testing.T) {
 	dir := t.TempDir()
-	snapshot := filepath.Join(dir, snapshotsDir, write(t, open(t, dir), Last{9, 2}))
+	snapshot := filepath.Join(dir, snapshotsDir, writeSnapshot(t, openStore(t, dir), Last{9, 2}))
 	path := filepath.Join(snapshot, metaFile)
 	whole := readFile(t, path)
 	for at := range whole {
 		content := bytes.Clone(whole)
 		content[at] ^= 1 << (at % 8)
 		check(t, os.WriteFile(path, content, atomicfile.FileMode))
-		if _, err := Open(config(dir)); err == nil {
-			t.Fatalf("%q instead of %q at %d is not noticed", content[at], whole[at], at)
+		if _, err := Open(testConfig(dir)); err == nil {
+			t.Fatalf("Open accepted %q instead of %q at offset %d, want an error", content[at], whole[at], at)
 		}
 	}
 	check(t, os.WriteFile(path, whole, atomicfile.FileMode))
 	check(t, os.Remove(filepath.Join(snapshot, metaChecksumFile)))
-	open(t, dir)
+	openStore(t, dir)
 }
 
-// A snapshot that was being written, or removed, when the process ended is cleared away.
-func TestLeftOversAreRemoved(t *testing.T) {
+// Open removes the snapshots that were being written or deleted when the process ended.
+func TestIncompleteSnapshotsAreRemoved(t *testing.T) {
 	dir := t.TempDir()
-	s := open(t, dir)
-	write(t, s, Last{9, 2})
-	write(t, s, Last{12, 2})
-	// The last two were being removed; one has the same last entry as a newer one, which the leader sent again.
+	s := openStore(t, dir)
+	writeSnapshot(t, s, Last{9, 2})
+	writeSnapshot(t, s, Last{12, 2})
+	// The last two were being deleted. One of them has the same last entry as a newer snapshot that the leader
+	// resent.
 	for _, name := range []string{"9-999-999.tmp", "1-1-1", "2-9-1"} {
 		left := filepath.Join(dir, snapshotsDir, name)
 		check(t, os.MkdirAll(left, 0o700))
 		check(t, os.WriteFile(filepath.Join(left, "state.bin"), []byte("some"), atomicfile.FileMode))
 	}
-	open(t, dir)
+	openStore(t, dir)
 	if all, err := os.ReadDir(filepath.Join(dir, snapshotsDir)); err != nil || len(all) != 2 {
-		t.Errorf("left are %v (%v)", all, err)
+		t.Errorf("the directory has %v (%v), want the 2 complete snapshots", all, err)
 	}
 }
 
-// A snapshot that can't be written ends the node.
-func TestUnwritableSnapshotEndsTheNode(t *testing.T) {
+func TestUnwritableSnapshotStopsTheNode(t *testing.T) {
 	var fatal error
 	s := &Store{cfg: Config{Dir: "DIR", Fatal: func(err error) { fatal = err }}}
 	if _, err := (&sink{SnapshotSink: brokenSink{}, store: s}).Write([]byte("x")); err == nil || fatal == nil {
-		t.Fatal("no error")
+		t.Fatal("the write did not both fail and stop the node")
 	}
 	for _, want := range []string{"cannot write a snapshot to DIR", "no space left", "The node is exiting"} {
 		if !strings.Contains(fatal.Error(), want) {
-			t.Errorf("%v does not say %q", fatal, want)
+			t.Errorf("the error is %q, want it to contain %q", fatal, want)
 		}
 	}
 }

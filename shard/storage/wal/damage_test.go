@@ -13,14 +13,16 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/internal/testutil/fuzzing"
+	"stockade/internal/testutil/testseed"
 	"stockade/shard/storage/wal"
 )
 
-// written creates a journal of three logs over several segments, and returns their contents.
-func written(t testing.TB) (dir string, logs [testShards]state) {
+// createTestWAL creates a WAL with three logs that span several segments, and returns its directory and the logs'
+// contents.
+func createTestWAL(t testing.TB) (dir string, logs [testShards]logState) {
 	t.Helper()
 	dir = t.TempDir()
-	j, err := wal.Open(config(dir, nil))
+	j, err := wal.Open(testConfig(dir, nil))
 	check(t, err)
 	for i := range uint64(60) {
 		shard := i % testShards
@@ -33,25 +35,31 @@ func written(t testing.TB) (dir string, logs [testShards]state) {
 	return dir, logs
 }
 
-// Every flipped bit must be detected or have no effect. Only in the last frame it looks like a torn
-// write.
+// Every flipped bit must be detected or have no effect. The exception is the last frame, where damage looks like a
+// torn write.
 func TestEveryDamageIsFound(t *testing.T) {
-	dir, logs := written(t)
+	dir, logs := createTestWAL(t)
 	files, err := filepath.Glob(filepath.Join(dir, "journal", "*.log"))
 	check(t, err)
 	if len(files) < 4 {
-		t.Fatalf("%d segments", len(files))
+		t.Fatalf("the WAL has %d segments, want at least 4", len(files))
 	}
+	seed, ok := testseed.FromEnv(t)
+	if !ok {
+		seed = rand.Uint64()
+	}
+	t.Logf("%s=%d", testseed.Env, seed)
+	random := rand.New(rand.NewPCG(seed, 0))
 	found := 0
 	for range 300 {
-		path := files[rand.IntN(len(files))]
+		path := files[random.IntN(len(files))]
 		whole, err := os.ReadFile(path)
 		check(t, err)
 		damaged := bytes.Clone(whole)
-		at := rand.IntN(len(damaged))
-		damaged[at] ^= 1 << rand.IntN(8)
+		at := random.IntN(len(damaged))
+		damaged[at] ^= 1 << random.IntN(8)
 		check(t, os.WriteFile(path, damaged, 0o600))
-		j, err := wal.Open(config(dir, nil))
+		j, err := wal.Open(testConfig(dir, nil))
 		var damage *wal.DamageError
 		switch {
 		case errors.As(err, &damage):
@@ -60,10 +68,10 @@ func TestEveryDamageIsFound(t *testing.T) {
 			t.Fatal(err)
 		default:
 			for shard, want := range logs {
-				got := readEntry(t, j.Log(shard))
+				got := readLogState(t, j.Log(shard))
 				lost := len(want.terms) - len(got.terms)
 				if got.first != want.first || lost < 0 || lost > 1 || !slices.Equal(got.terms, want.terms[:len(got.terms)]) {
-					t.Fatalf("bit at %d of %s: shard %d has %v of %v", at, path, shard, got, want)
+					t.Fatalf("after flipping a bit at %d of %s, shard %d has %v, want %v with at most the last entry lost", at, path, shard, got, want)
 				}
 			}
 			check(t, j.Close())
@@ -71,18 +79,18 @@ func TestEveryDamageIsFound(t *testing.T) {
 		check(t, os.WriteFile(path, whole, 0o600))
 	}
 	if found < 100 {
-		t.Errorf("damage was found %d times", found)
+		t.Errorf("damage was found %d times, want at least 100", found)
 	}
 }
 
-// Votes are stored as one value; those of a journal that was created again are withheld.
+// A vote is stored atomically, and the replicas of a re-created WAL withhold their votes.
 func TestVotes(t *testing.T) {
 	dir := t.TempDir()
-	j, err := wal.Open(config(dir, nil))
+	j, err := wal.Open(testConfig(dir, nil))
 	check(t, err)
 	votes := j.Log(1).Votes()
 	if _, err := votes.GetUint64([]byte("CurrentTerm")); err == nil || err.Error() != "not found" {
-		t.Errorf("a missing term: %v", err) // Raft compares the text
+		t.Errorf("reading a missing term returned %v, want %q", err, "not found") // Raft compares the text
 	}
 	check(t, votes.SetUint64([]byte("CurrentTerm"), 7))
 	check(t, votes.SetUint64([]byte("LastVoteTerm"), 7))
@@ -90,7 +98,7 @@ func TestVotes(t *testing.T) {
 	check(t, votes.SetUint64([]byte("LastVoteTerm"), 8)) // then the process is killed
 	check(t, j.Close())
 
-	j, err = wal.Open(config(dir, nil))
+	j, err = wal.Open(testConfig(dir, nil))
 	check(t, err)
 	votes = j.Log(1).Votes()
 	term, err := votes.GetUint64([]byte("LastVoteTerm"))
@@ -98,25 +106,25 @@ func TestVotes(t *testing.T) {
 	candidate, err := votes.Get([]byte("LastVoteCand"))
 	check(t, err)
 	if term != 7 || string(candidate) != "a" || votes.Withheld() {
-		t.Errorf("the vote is for %s in term %d, withheld %v", candidate, term, votes.Withheld())
+		t.Errorf("the vote is for %s in term %d, withheld %v, want a in term 7, not withheld", candidate, term, votes.Withheld())
 	}
 	check(t, j.Close())
 
 	check(t, os.RemoveAll(filepath.Join(dir, "journal")))
-	cfg := config(dir, nil)
+	cfg := testConfig(dir, nil)
 	cfg.Rebuild = true
 	j, err = wal.Open(cfg)
 	check(t, err)
 	if !j.Log(2).Votes().Withheld() {
-		t.Error("a replica votes that has forgotten how it voted")
+		t.Error("a replica that lost its votes may vote, want its vote withheld")
 	}
 	check(t, j.Close())
 }
 
-// A damaged page without votes must not matter, although bolt would end the process when it opens
-// the file for writing. The page is that of a bucket which raft-boltdb creates for logs.
+// Damage in a page that holds no votes must be harmless, although bolt would crash if it opened the file for
+// writing. The page belongs to the bucket that raft-boltdb creates for logs.
 func TestDamagedPageWithoutVotes(t *testing.T) {
-	dir, _ := written(t)
+	dir, _ := createTestWAL(t)
 	path := filepath.Join(dir, "journal", "votes.db")
 	whole, err := os.ReadFile(path)
 	check(t, err)
@@ -125,33 +133,34 @@ func TestDamagedPageWithoutVotes(t *testing.T) {
 		damaged := bytes.Clone(whole)
 		damaged[at] ^= 0x10
 		check(t, os.WriteFile(path, damaged, 0o600))
-		j, err := wal.Open(config(dir, nil))
+		j, err := wal.Open(testConfig(dir, nil))
 		check(t, err)
 		check(t, j.Log(0).Votes().SetUint64([]byte("CurrentTerm"), 3))
 		check(t, j.Close())
 	}
 }
 
-// hangingFiles create the first segment. The next one hangs until the end of the test, and then
+// hangingFiles creates the first segment normally. Creating the next one blocks until release is closed, and then
 // fails.
 type hangingFiles struct {
 	wal.OS
-	made    int
+	created int
 	release chan struct{}
 }
 
 func (f *hangingFiles) Create(path string, size int64) error {
-	if f.made++; f.made == 1 {
+	f.created++
+	if f.created == 1 {
 		return f.OS.Create(path, size)
 	}
 	<-f.release
 	return errors.New("the disk is gone")
 }
 
-// A disk that hangs while a segment is created must end the node like one that hangs in a write.
-func TestHungSegmentEndsTheNode(t *testing.T) {
+// A disk that hangs while a segment is created must stop the node, like one that hangs in a write.
+func TestHungSegmentStopsTheNode(t *testing.T) {
 	files := &hangingFiles{release: make(chan struct{})}
-	cfg := config(t.TempDir(), files)
+	cfg := testConfig(t.TempDir(), files)
 	failed := make(chan error, 1)
 	cfg.Deadline, cfg.Fatal = 200*time.Millisecond, func(err error) { failed <- err }
 	j, err := wal.Open(cfg)
@@ -162,16 +171,15 @@ func TestHungSegmentEndsTheNode(t *testing.T) {
 		}
 	}()
 	if err := <-failed; !errors.Is(err, wal.ErrHung) {
-		t.Error(err)
+		t.Errorf("the node stopped with %v, want ErrHung", err)
 	}
 	close(files.release)
 	check(t, j.Close())
 }
 
-// FuzzSegment opens a journal with an arbitrary newest segment. If that succeeds, it must be
-// usable.
+// FuzzSegment opens a WAL with arbitrary content in one segment. If Open succeeds, the WAL must be usable.
 func FuzzSegment(f *testing.F) {
-	dir, _ := written(f)
+	dir, _ := createTestWAL(f)
 	path := filepath.Join(dir, "journal", "000001.log")
 	good, err := os.ReadFile(path)
 	check(f, err)
@@ -187,11 +195,11 @@ func FuzzSegment(f *testing.F) {
 		check(t, os.WriteFile(filepath.Join(own, "journal", "000001.log"), segment, 0o600))
 		var j *wal.Journal
 		var err error
-		fuzzing.InProportion(t, segment, 8, 8<<20, func() { j, err = wal.Open(config(own, nil)) })
+		fuzzing.InProportion(t, segment, 8, 8<<20, func() { j, err = wal.Open(testConfig(own, nil)) })
 		var damage *wal.DamageError
 		if err != nil {
 			if !errors.As(err, &damage) {
-				t.Error(err)
+				t.Errorf("Open returned %v, want a DamageError", err)
 			}
 			return
 		}

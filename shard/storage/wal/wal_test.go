@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"stockade/internal/testutil/testseed"
 	"stockade/shard/storage/simdisk"
 	"stockade/shard/storage/wal"
 )
@@ -29,65 +30,65 @@ func check(t testing.TB, err error) {
 	}
 }
 
-func config(dir string, files wal.Files) wal.Config {
+func testConfig(dir string, files wal.Files) wal.Config {
 	return wal.Config{
 		Dir: filepath.Join(dir, "journal"), Shards: testShards, SegmentSize: testSegment, Recent: 4,
 		Deadline: time.Minute, Files: files, Fatal: func(error) {},
 	}
 }
 
-// life is a journal with the expected contents of each log. TestLives does random work, and
-// ends it in all ways that a process or a machine can end.
-type life struct {
+// crashTest holds a WAL and the expected contents of each log. TestCrashRecovery applies random operations to it,
+// and stops it in every way in which a process or a machine can stop.
+type crashTest struct {
 	t      *testing.T
 	random *rand.Rand
 	disk   *simdisk.Disk
 	dir    string
 	j      *wal.Journal
-	// known are the possible states of a log after a crash: that of the last acknowledged
-	// write, and all requested since, in order.
-	known [testShards][]state
-	terms uint64
+	// possible lists the states that each log may have after a crash: the state of the last acknowledged write, and
+	// every state requested since, in order.
+	possible [testShards][]logState
+	terms    uint64
 }
 
-// state is a log: the terms of its entries, all different, and the index of the first.
-type state struct {
+// logState describes a log by the index of its first entry and the terms of its entries, which are all different.
+type logState struct {
 	first uint64
 	terms []uint64
 }
 
-func (s state) last() uint64 { return s.first + uint64(len(s.terms)) - 1 }
+func (s logState) last() uint64 { return s.first + uint64(len(s.terms)) - 1 }
 
-func (l *life) open() {
+func (l *crashTest) open() {
 	l.t.Helper()
-	j, err := wal.Open(config(l.dir, l.disk))
+	j, err := wal.Open(testConfig(l.dir, l.disk))
 	check(l.t, err)
 	l.j = j
 	for shard := range testShards {
-		got := readEntry(l.t, j.Log(shard))
-		at := slices.IndexFunc(l.known[shard], func(s state) bool { return s.first == got.first && slices.Equal(s.terms, got.terms) })
+		got := readLogState(l.t, j.Log(shard))
+		at := slices.IndexFunc(l.possible[shard], func(s logState) bool { return s.first == got.first && slices.Equal(s.terms, got.terms) })
 		if at < 0 {
-			l.t.Fatalf("shard %d has %v; what may be left is %v", shard, got, l.known[shard])
+			l.t.Fatalf("shard %d has %v, want one of %v", shard, got, l.possible[shard])
 		}
-		l.known[shard] = []state{got}
+		l.possible[shard] = []logState{got}
 	}
 }
 
-func readEntry(t *testing.T, log *wal.Log) (s state) {
+func readLogState(t *testing.T, log *wal.Log) (s logState) {
 	t.Helper()
 	first, err := log.FirstIndex()
 	check(t, err)
 	last, err := log.LastIndex()
 	check(t, err)
 	if first == 0 {
-		return state{}
+		return logState{}
 	}
 	s.first = first
 	for i := first; i <= last; i++ {
 		var e raft.Log
 		check(t, log.GetLog(i, &e))
 		if e.Index != i || len(e.Data) != dataLen(e.Term) {
-			t.Fatalf("entry %d is %d with %d bytes", i, e.Index, len(e.Data))
+			t.Fatalf("entry %d has index %d and %d bytes, want %d bytes", i, e.Index, len(e.Data), dataLen(e.Term))
 		}
 		s.terms = append(s.terms, e.Term)
 	}
@@ -96,9 +97,9 @@ func readEntry(t *testing.T, log *wal.Log) (s state) {
 
 func dataLen(term uint64) int { return int(term*term) % 1900 }
 
-// work changes one log in a random way.
-func (l *life) work(shard int, random *rand.Rand, term uint64) error {
-	log, now := l.j.Log(shard), l.known[shard][len(l.known[shard])-1]
+// mutateLog randomly truncates one log and appends to it.
+func (l *crashTest) mutateLog(shard int, random *rand.Rand, term uint64) error {
+	log, now := l.j.Log(shard), l.possible[shard][len(l.possible[shard])-1]
 	if n := uint64(len(now.terms)); n > 0 {
 		cut := 1 + random.Uint64N(n)
 		switch random.IntN(8) {
@@ -107,12 +108,12 @@ func (l *life) work(shard int, random *rand.Rand, term uint64) error {
 			now.terms = now.terms[:n-cut]
 		case 1, 2:
 			check(l.t, log.DeleteRange(now.first, now.first+cut-1))
-			now = state{now.first + cut, now.terms[cut:]}
+			now = logState{now.first + cut, now.terms[cut:]}
 		}
 		if len(now.terms) == 0 {
-			now = state{}
+			now = logState{}
 		}
-		l.known[shard] = append(l.known[shard], now)
+		l.possible[shard] = append(l.possible[shard], now)
 	}
 	if shard == 0 && random.IntN(30) > 0 {
 		return nil // an idle log, which is copied from segment to segment
@@ -126,33 +127,33 @@ func (l *life) work(shard int, random *rand.Rand, term uint64) error {
 		entries = append(entries, &raft.Log{Index: now.last() + 1, Term: term + i, Data: make([]byte, dataLen(term+i))})
 		now.terms = append(now.terms, term+i)
 	}
-	l.known[shard] = append(l.known[shard], now)
-	err := errors.New("it did not return")
+	l.possible[shard] = append(l.possible[shard], now)
+	err := errors.New("StoreLogs did not return")
 	var done sync.WaitGroup
 	done.Go(func() { err = log.StoreLogs(entries) }) // a failure ends the goroutine
 	done.Wait()
 	if err == nil {
-		l.known[shard] = []state{now}
+		l.possible[shard] = []logState{now}
 	}
 	return err
 }
 
-// round changes all logs concurrently, and returns whether everything is on disk.
-func (l *life) round() (ok bool) {
+// mutateAll changes all logs concurrently, and reports whether all appends succeeded.
+func (l *crashTest) mutateAll() (ok bool) {
 	var all sync.WaitGroup
 	var errs [testShards]error
 	for shard := range testShards {
 		random := rand.New(rand.NewPCG(l.random.Uint64(), 0))
 		l.terms += 5
 		term := l.terms
-		all.Go(func() { errs[shard] = l.work(shard, random, term) })
+		all.Go(func() { errs[shard] = l.mutateLog(shard, random, term) })
 	}
 	all.Wait()
 	return errors.Join(errs[:]...) == nil
 }
 
-// end ends the process in a random way, and updates the possible states.
-func (l *life) end() {
+// stop ends the simulated process with a clean close, a kill or a power failure, chosen at random.
+func (l *crashTest) stop() {
 	to := l.t.TempDir()
 	if l.random.IntN(4) == 0 {
 		check(l.t, l.j.Close())
@@ -160,7 +161,7 @@ func (l *life) end() {
 	}
 	var cut sync.WaitGroup
 	cut.Go(l.disk.PowerOff)
-	for l.round() {
+	for l.mutateAll() {
 	}
 	cut.Wait()
 	check(l.t, os.CopyFS(to, os.DirFS(l.dir)))
@@ -180,24 +181,27 @@ func newDisk(seed uint64) *simdisk.Disk {
 	return simdisk.New(seed, func() time.Duration { return 0 })
 }
 
-func TestLives(t *testing.T) {
+func TestCrashRecovery(t *testing.T) {
 	for i := range 12 {
-		seed := rand.Uint64()
+		seed, ok := testseed.FromEnv(t)
+		if !ok {
+			seed = rand.Uint64()
+		}
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
-			t.Logf("seed %d", seed)
-			l := &life{t: t, random: rand.New(rand.NewPCG(seed, 0)), disk: newDisk(seed), dir: t.TempDir()}
-			for shard := range l.known {
-				l.known[shard] = []state{{}}
+			t.Logf("%s=%d", testseed.Env, seed)
+			l := &crashTest{t: t, random: rand.New(rand.NewPCG(seed, 0)), disk: newDisk(seed), dir: t.TempDir()}
+			for shard := range l.possible {
+				l.possible[shard] = []logState{{}}
 			}
 			for range 12 {
 				l.open()
 				for range l.random.IntN(60) {
-					if !l.round() {
-						t.Fatal("a write failed")
+					if !l.mutateAll() {
+						t.Fatal("a write failed although the disk has power")
 					}
 				}
-				l.end()
+				l.stop()
 			}
 		})
 	}

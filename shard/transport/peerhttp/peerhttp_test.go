@@ -17,20 +17,21 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// requests is a port for requests alone.
-type requests struct{ net.Listener }
+// magicStrippingListener removes Magic from each connection, as the peer port does.
+type magicStrippingListener struct{ net.Listener }
 
 // Accept implements net.Listener.
-func (l requests) Accept() (net.Conn, error) {
+func (l magicStrippingListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err == nil {
-		_, _ = io.ReadFull(c, make([]byte, len(Magic))) // the server notices that it is broken
+		_, _ = io.ReadFull(c, make([]byte, len(Magic))) // The server will notice a broken connection itself.
 	}
 	return c, err
 }
 
-// TestEndOfRequests looks at the server when a caller leaves, gives up, or sends too much.
-func TestEndOfRequests(t *testing.T) {
+// TestRequestCancellationAndLimits checks the server when a client disconnects, its deadline passes, or its request
+// is too large.
+func TestRequestCancellationAndLimits(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		host := memnet.New().Host("b")
 		port, err := host.Listen("b")
@@ -46,16 +47,16 @@ func TestEndOfRequests(t *testing.T) {
 		})
 		server := NewServer(mux, slog.New(slog.DiscardHandler))
 		defer server.Close()
-		go server.Serve(requests{port}) //nolint:errcheck // it ends with the test
+		go server.Serve(magicStrippingListener{port}) //nolint:errcheck // it ends with the test
 		client := NewClient(func(ctx context.Context) (net.Conn, error) { return host.Dial(ctx, "", "b") })
 		defer client.CloseIdleConnections()
 
 		leaves, leave := context.WithCancel(t.Context())
-		time.AfterFunc(2*readTimeout, leave) // a request may wait longer than it may take to arrive
+		time.AfterFunc(2*readTimeout, leave) // A handler may run for longer than readTimeout.
 		go func() { _, _ = Call[string](leaves, client, "/wait", "") }()
 		began := time.Now()
 		if err, took := <-ended, time.Since(began); !errors.Is(err, context.Canceled) || took < 2*readTimeout {
-			t.Errorf("after its caller has left: %v, %v", err, took)
+			t.Errorf("the handler ended with %v after %v, want Canceled when the client disconnects", err, took)
 		}
 
 		silent, err := host.Dial(t.Context(), "", "b")
@@ -65,12 +66,14 @@ func TestEndOfRequests(t *testing.T) {
 		defer silent.Close()
 		go fmt.Fprintf(silent, Magic+"POST /wait HTTP/1.1\r\nHost: b\r\n%s: 1s\r\nContent-Length: 2\r\n\r\n\"\"", timeoutHeader)
 		if err := <-ended; !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("after the deadline: %v", err)
+			t.Errorf("the handler ended with %v, want DeadlineExceeded", err)
 		}
 
-		long, answer := strings.NewReader(`"`+strings.Repeat("x", maxRequestSize)+`"`), httptest.NewRecorder()
-		if mux.ServeHTTP(answer, httptest.NewRequest(http.MethodPost, "/wait", long)); answer.Code != http.StatusBadRequest {
-			t.Errorf("too long a request: %d", answer.Code)
+		oversized := strings.NewReader(`"` + strings.Repeat("x", maxRequestSize) + `"`)
+		response := httptest.NewRecorder()
+		mux.ServeHTTP(response, httptest.NewRequest(http.MethodPost, "/wait", oversized))
+		if response.Code != http.StatusBadRequest {
+			t.Errorf("an oversized request returned %d, want 400", response.Code)
 		}
 	})
 }

@@ -16,60 +16,61 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// A connection that breaks ends its calls at once, and there is a new one soon.
+// A broken connection fails its calls immediately, and is soon replaced.
 func TestBrokenConnectionEndsItsCalls(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
-		twoNodes(t, n, func(a, b *host) {
-			sent := a.ask("b", kindAbyss, "x", time.Minute, 0)
+		withTwoNodes(t, n, func(a, b *testNode) {
+			sent := a.send("b", kindIgnored, "x", time.Minute, 0)
 			synctest.Wait()
-			unsent := a.ask("b", kindAbyss, "x", time.Minute, time.Minute)
+			unsent := a.send("b", kindIgnored, "x", time.Minute, time.Minute)
 			began := time.Now()
 			n.Break("a", "b")
 			<-sent.done
 			<-unsent.done
 			if sent.err == nil || errors.Is(sent.err, ErrUnsent) || !errors.Is(unsent.err, ErrUnsent) || !unsent.at.Equal(began) {
-				t.Errorf("after %v: %v, and of what was not sent: %v", unsent.at.Sub(began), sent.err, unsent.err)
+				t.Errorf("after %v, the sent call failed with %v and the queued one with %v, "+
+					"want both to fail immediately and only the queued one with ErrUnsent", unsent.at.Sub(began), sent.err, unsent.err)
 			}
 			synctest.Wait()
-			if r := a.ask("b", kindEcho, "x", time.Minute, 0); !errors.Is(r.err, ErrUnreachable) {
-				t.Errorf("without a connection: %v", r.err)
+			if r := a.send("b", kindEcho, "x", time.Minute, 0); !errors.Is(r.err, ErrUnreachable) {
+				t.Errorf("a call without a connection returned %v, want ErrUnreachable", r.err)
 			}
 			time.Sleep(2 * minRedialDelay)
-			a.ask("b", kindEcho, "again", time.Minute, 0).says(t, "again")
+			a.send("b", kindEcho, "again", time.Minute, 0).expect(t, "again")
 		})
 	})
 }
 
-// A node that stops without closing its connection is given up.
-func TestSilentNodeIsGivenUp(t *testing.T) {
+// The connection to a node that stops responding without closing it is closed after idleTimeout.
+func TestUnresponsiveNodeIsDisconnected(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		w := memnet.NewWires(func() time.Duration { return time.Millisecond }, nil)
 		defer w.Wait()
-		twoNodes(t, memnet.NewOver(w), func(a, b *host) {
-			a.ask("b", kindEcho, "x", time.Minute, 0).says(t, "x")
+		withTwoNodes(t, memnet.NewOver(w), func(a, b *testNode) {
+			a.send("b", kindEcho, "x", time.Minute, 0).expect(t, "x")
 			time.Sleep(time.Minute)
-			a.ask("b", kindAbyss, "x", time.Second, 0)
+			a.send("b", kindIgnored, "x", time.Second, 0)
 			began := time.Now()
 			w.Pause("b", true)
-			r := a.ask("b", kindEcho, "x", time.Minute, 0)
+			r := a.send("b", kindEcho, "x", time.Minute, 0)
 			<-r.done
 			if d := r.at.Sub(began); !errors.Is(r.err, errUnresponsive) || d < idleTimeout-livenessInterval || d > idleTimeout+livenessInterval {
-				t.Errorf("after %v: %v", d, r.err)
+				t.Errorf("the call returned %v after %v, want errUnresponsive after about %v", r.err, d, idleTimeout)
 			}
 			w.Resume()
 		})
 	})
 }
 
-// Each call is answered exactly once: in time, or with a timeout. A late answer
-// must not be matched to another call.
-func TestLateAnswers(t *testing.T) {
+// Each call completes exactly once, with its response or with a timeout. A late response must not be matched to
+// another call.
+func TestLateResponses(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
-		a, b := open(t, n, "a"), open(t, n, "b")
-		defer a.shut()
-		defer b.shut()
+		a, b := openNode(t, n, "a"), openNode(t, n, "b")
+		defer a.shutdown()
+		defer b.shutdown()
 		b.Handle(kindEcho, func(r Request) error {
 			text := Text(r.Keep())
 			time.AfterFunc(time.Second, func() {
@@ -78,45 +79,45 @@ func TestLateAnswers(t *testing.T) {
 			})
 			return nil
 		})
-		late := a.ask("b", kindEcho, "late", 900*time.Millisecond, 0)
-		good := a.ask("b", kindEcho, "good", 1100*time.Millisecond, 0)
+		late := a.send("b", kindEcho, "late", 900*time.Millisecond, 0)
+		good := a.send("b", kindEcho, "good", 1100*time.Millisecond, 0)
 		began := time.Now()
 		<-late.done
 		if !errors.Is(late.err, ErrTimeout) || late.at.Sub(began) != 900*time.Millisecond {
-			t.Errorf("after %v: %v", late.at.Sub(began), late.err)
+			t.Errorf("the call returned %v after %v, want ErrTimeout after 900ms", late.err, late.at.Sub(began))
 		}
-		good.says(t, "good")
-		a.ask("b", kindEcho, "next", time.Minute, 0).says(t, "next")
+		good.expect(t, "good")
+		a.send("b", kindEcho, "next", time.Minute, 0).expect(t, "next")
 	})
 }
 
-// Long messages are sent in pieces, and arrive complete.
+// Long messages are sent in fragments, and arrive complete.
 func TestLargeMessages(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		twoNodes(t, memnet.New(), func(a, b *host) {
+		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
 			large := strings.Repeat("0123456789", 300_000)
-			first, second := a.ask("b", kindEcho, large, time.Minute, 0), a.ask("b", kindEcho, large[5:], time.Minute, 0)
-			a.ask("b", kindEcho, "small", time.Minute, 0).says(t, "small")
-			first.says(t, large)
-			second.says(t, large[5:])
+			first, second := a.send("b", kindEcho, large, time.Minute, 0), a.send("b", kindEcho, large[5:], time.Minute, 0)
+			a.send("b", kindEcho, "small", time.Minute, 0).expect(t, "small")
+			first.expect(t, large)
+			second.expect(t, large[5:])
 		})
 	})
 }
 
-// Short messages go before the remaining pieces of long ones.
-func TestLargeMessagesHoldUpNothing(t *testing.T) {
+// Short messages overtake the remaining fragments of long ones.
+func TestLargeMessagesDoNotDelayShortOnes(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		c := newConn(near, "b", true, nil)
 		var done sync.WaitGroup
 		done.Go(c.writeLoop)
 		c.enqueue(Header{Kind: KindAnswer}, Text(strings.Repeat("x", 3*maxBodyLen)))
-		synctest.Wait() // the first piece is being sent
+		synctest.Wait() // The first fragment is being sent.
 		c.enqueue(Header{Kind: kindPing}, Text(""))
 		frames := NewReader(far)
 		for i, want := range []Kind{kindFragment, kindPing, kindFragment, kindFragment, kindFragment} {
 			if h, _, err := frames.readFrame(); err != nil || h.Kind != want {
-				t.Errorf("frame %d has kind %d: %v", i, h.Kind, err)
+				t.Errorf("frame %d has kind %d (error %v), want %d", i, h.Kind, err, want)
 			}
 		}
 		c.closeWithError(errClosed)
@@ -124,7 +125,7 @@ func TestLargeMessagesHoldUpNothing(t *testing.T) {
 	})
 }
 
-// Data for a node that does not read must not fill this one's memory.
+// The data queued for a peer that does not read must be bounded.
 func TestUnreadConnectionIsClosed(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
@@ -135,7 +136,7 @@ func TestUnreadConnectionIsClosed(t *testing.T) {
 		body := Text(strings.Repeat("x", maxBodyLen))
 		for i := 0; c.closeErr() == nil; i++ {
 			if i*maxBodyLen > 2*maxQueuedBytes {
-				t.Fatal("it takes everything")
+				t.Fatal("the connection is still open after queuing twice maxQueuedBytes")
 			}
 			c.enqueue(Header{Kind: KindAnswer}, body)
 		}
@@ -147,14 +148,14 @@ func TestUnreadConnectionIsClosed(t *testing.T) {
 func TestBothChooseTheSameConnection(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
-		twoNodes(t, n, func(a, b *host) {
+		withTwoNodes(t, n, func(a, b *testNode) {
 			for range 20 {
 				go a.Peer("b")
 				go b.Peer("a")
 				synctest.Wait()
 				from, to := a.Peer("b").Current(), b.Peer("a").Current()
 				if from == nil || to == nil || from.dialled == to.dialled {
-					t.Fatalf("a has %+v, b has %+v", from, to)
+					t.Fatalf("a has %+v, b has %+v, want the two ends of one connection", from, to)
 				}
 				n.Break("a", "b")
 				time.Sleep(2 * maxRedialDelay)
@@ -163,28 +164,29 @@ func TestBothChooseTheSameConnection(t *testing.T) {
 	})
 }
 
-// Requests with a delay are sent together, or with one that has none.
-func TestPatientRequestsLeaveTogether(t *testing.T) {
+// Delayed requests are sent together, or earlier along with a request that has no delay.
+func TestDelayedRequestsShareAWrite(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		twoNodes(t, memnet.New(), func(a, b *host) {
-			a.ask("b", kindEcho, "x", time.Minute, 0).says(t, "x")
+		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
+			a.send("b", kindEcho, "x", time.Minute, 0).expect(t, "x")
 			const delay = 50 * time.Millisecond
 			for _, hurry := range []bool{false, true} {
 				time.Sleep(time.Until(time.Now().Truncate(delay).Add(delay + time.Millisecond)))
-				var all []*reply
+				var all []*recordedResponse
 				began := time.Now()
 				for range 8 {
-					all = append(all, a.ask("b", kindEcho, "x", time.Minute, delay))
+					all = append(all, a.send("b", kindEcho, "x", time.Minute, delay))
 					time.Sleep(time.Millisecond)
 				}
 				want := began.Truncate(delay).Add(delay)
 				if hurry {
 					want = time.Now()
-					a.ask("b", kindEcho, "y", time.Minute, 0)
+					a.send("b", kindEcho, "y", time.Minute, 0)
 				}
 				for _, r := range all {
-					if r.says(t, "x"); !r.at.Equal(want) {
-						t.Errorf("it was answered after %v, want %v", r.at.Sub(began), want.Sub(began))
+					r.expect(t, "x")
+					if !r.at.Equal(want) {
+						t.Errorf("the response arrived after %v, want %v", r.at.Sub(began), want.Sub(began))
 					}
 				}
 			}
@@ -192,16 +194,16 @@ func TestPatientRequestsLeaveTogether(t *testing.T) {
 	})
 }
 
-// Invalid data is logged as a warning, the end of a connection is not.
-func TestNonsenseIsLogged(t *testing.T) {
+// Invalid data is logged as a warning, but the normal end of a connection is not.
+func TestInvalidDataIsLogged(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
-		b := open(t, n, "b")
+		b := openNode(t, n, "b")
 		var log bytes.Buffer
 		b.cfg.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelInfo}))
 		for _, last := range [][]byte{Header{Kind: kindPong}.appendTo(nil, 0), bytes.Repeat([]byte{0xff}, headerLen)} {
 			if log.Len() > 0 {
-				t.Errorf("logged: %s", log.String())
+				t.Errorf("a normal close logged %q, want nothing", log.String())
 			}
 			c := dialTo(t, n, "b")
 			_, err := clientHandshake(c, handshake{format: format.First, cluster: testCluster, target: "b", self: "a"}, time.Now().Add(time.Second))
@@ -211,17 +213,17 @@ func TestNonsenseIsLogged(t *testing.T) {
 			check(t, c.Close())
 			synctest.Wait()
 		}
-		b.shut()
+		b.shutdown()
 		if !strings.Contains(log.String(), "does not understand") {
-			t.Errorf("logged: %s", log.String())
+			t.Errorf("invalid data logged %q, want a warning", log.String())
 		}
 	})
 }
 
-// A node that is not retained is not dialled any more, until somebody asks for it again.
-func TestRetain(t *testing.T) {
+// A peer that RetainPeers has removed is not redialed until Peer is called for it again.
+func TestRetainPeers(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		twoNodes(t, memnet.New(), func(a, _ *host) {
+		withTwoNodes(t, memnet.New(), func(a, _ *testNode) {
 			before := a.Peer("b")
 			conn, err := before.Conn(t.Context())
 			check(t, err)
@@ -229,7 +231,7 @@ func TestRetain(t *testing.T) {
 			<-conn.ctx.Done()
 			<-time.After(time.Minute)
 			if before.Current() != nil || len(a.allConns()) != 0 {
-				t.Error("there is a connection again")
+				t.Error("the removed peer was redialed")
 			}
 			_, err = a.Peer("b").Conn(t.Context())
 			check(t, err)

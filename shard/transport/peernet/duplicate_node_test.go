@@ -14,28 +14,28 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// TestTwoProcessesOfOneNode has a copy of node c run beside it. The copy must not take over the
-// connections, must be reported with both addresses, and end. When the original is gone without closing
-// its connections, as after a power cut, another process is let in within seconds.
-func TestTwoProcessesOfOneNode(t *testing.T) {
+// TestDuplicateNode runs a copy of node c next to the original. The copy must not take over the connections, must
+// be logged with both addresses, and must be stopped. If the original disappears without closing its connections,
+// as after a power failure, another process is accepted within seconds.
+func TestDuplicateNode(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		w := memnet.NewWires(func() time.Duration { return time.Millisecond }, nil)
 		defer w.Wait()
 		n := memnet.NewOver(w)
 		var log bytes.Buffer
-		a := openAt(t, n, "a", Config{Self: "a", Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))})
-		first := open(t, n, "c")
+		a := openNodeAt(t, n, "a", Config{Self: "a", Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))})
+		first := openNode(t, n, "c")
 		conn, err := first.Peer("a").Conn(t.Context())
 		check(t, err)
 
 		var ended atomic.Pointer[error]
-		copied := openAt(t, n, "copy", Config{Self: "c", Log: slog.New(slog.DiscardHandler), Twin: func(err error) { ended.CompareAndSwap(nil, &err) }})
+		copied := openNodeAt(t, n, "copy", Config{Self: "c", Log: slog.New(slog.DiscardHandler), Twin: func(err error) { ended.CompareAndSwap(nil, &err) }})
 		if _, err := copied.Peer("a").Conn(t.Context()); err == nil {
-			t.Error("the copy is connected")
+			t.Error("the copy is connected, want it rejected")
 		}
 		<-time.After(duplicateExitDelay + time.Second)
 		if err := ended.Load(); err == nil || !errors.Is(*err, ErrTwin) {
-			t.Error("the copy was not told to end")
+			t.Error("the copy's duplicate callback was not called with the duplicate-node error")
 		}
 		if conn.Ended() {
 			t.Errorf("the original has lost its connection: %v", conn.closeErr())
@@ -49,33 +49,34 @@ func TestTwoProcessesOfOneNode(t *testing.T) {
 		}
 		check(t, ctx.Err())
 		w.Resume()
-		for _, h := range []*host{copied, first, a} {
-			h.shut()
+		for _, h := range []*testNode{copied, first, a} {
+			h.shutdown()
 		}
 		if s := log.String(); strings.Count(s, "two processes") != 1 || !strings.Contains(s, "connected=c refused=copy") {
-			t.Errorf("logged: %s", s)
+			t.Errorf("logged %q, want one message with both addresses", s)
 		}
 	})
 }
 
-// TestRefusalEndsWithAConnection: a process was refused just after its start, while the others were still connected with the one
-// before, and then one of them connects. When it is cut off much later, that refusal must not end it.
-func TestRefusalEndsWithAConnection(t *testing.T) {
+// TestConnectionClearsDuplicateRejection covers a process that is rejected just after its start, while the other
+// nodes are still connected to its predecessor. One of them then connects to it. If the process is isolated much
+// later, the old rejection must not make it exit.
+func TestConnectionClearsDuplicateRejection(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		w := memnet.NewWires(func() time.Duration { return time.Microsecond }, nil)
 		defer w.Wait()
 		n := memnet.NewOver(w)
-		c := openAt(t, n, "c", Config{Self: "c", Log: slog.New(slog.DiscardHandler), Twin: func(err error) { t.Error(err) }})
-		_, _ = c.Peer("a").Conn(t.Context()) // nobody listens yet
+		c := openNodeAt(t, n, "c", Config{Self: "c", Log: slog.New(slog.DiscardHandler), Twin: func(err error) { t.Error(err) }})
+		_, _ = c.Peer("a").Conn(t.Context()) // Node a is not listening yet.
 		c.Peer("a").setRejectedAsDuplicate(true)
-		a := open(t, n, "a")
+		a := openNode(t, n, "a")
 		_, err := a.Peer("c").Conn(t.Context())
 		check(t, err)
 		<-time.After(duplicateExitDelay)
 		w.Pause("a", true)
 		<-time.After(2 * idleTimeout)
 		w.Resume()
-		c.shut()
-		a.shut()
+		c.shutdown()
+		a.shutdown()
 	})
 }

@@ -15,11 +15,11 @@ import (
 	"stockade/raftfsm/format/formattest"
 )
 
-func TestGreetingIsJudged(t *testing.T) {
+func TestHandshakeValidation(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
-		b := open(t, n, "b")
-		defer b.shut()
+		b := openNode(t, n, "b")
+		defer b.shutdown()
 		tests := []struct {
 			g    handshake
 			want string
@@ -39,14 +39,14 @@ func TestGreetingIsJudged(t *testing.T) {
 			c := dialTo(t, n, "b")
 			_, err := clientHandshake(c, tt.g, time.Now().Add(time.Second))
 			if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
-				t.Errorf("%+v: %v, want %q", tt.g, err, tt.want)
+				t.Errorf("handshake %+v returned %v, want error text %q", tt.g, err, tt.want)
 			}
 			check(t, c.Close())
 		}
 	})
 }
 
-func TestGreetingFixtures(t *testing.T) {
+func TestHandshakeFixtures(t *testing.T) {
 	want := handshake{format: format.Newest, purpose: Snapshots, shard: 3, cluster: testCluster, target: "n1.12345678", self: "n2"}
 	write := func() []byte {
 		b, err := want.encode()
@@ -56,12 +56,12 @@ func TestGreetingFixtures(t *testing.T) {
 	formattest.Fixtures(t, "greeting", write, func(t *testing.T, written format.Version, b []byte) {
 		want.format = written
 		if got, err := readHandshake(bytes.NewReader(b[len(Magic):])); err != nil || got != want {
-			t.Errorf("%+v, %v", got, err)
+			t.Errorf("readHandshake returned %+v, %v, want %+v", got, err, want)
 		}
 	})
 }
 
-// dialTo connects without a node's name.
+// dialTo opens a raw connection to addr, without a handshake.
 func dialTo(t *testing.T, n *memnet.Network, addr string) net.Conn {
 	t.Helper()
 	c, err := n.Host("stranger").Dial(context.Background(), "", addr)
@@ -69,7 +69,7 @@ func dialTo(t *testing.T, n *memnet.Network, addr string) net.Conn {
 	return c
 }
 
-func FuzzGreeting(f *testing.F) {
+func FuzzHandshake(f *testing.F) {
 	good, _ := handshake{shard: 3, cluster: testCluster, target: "n1.12345678", self: "n2"}.encode()
 	f.Add(good)
 	f.Add(good[:20])
@@ -79,7 +79,7 @@ func FuzzGreeting(f *testing.F) {
 		}
 		var g handshake
 		var err error
-		// A greeting has two names of at most 255 bytes.
+		// A handshake has two names of at most 255 bytes.
 		fuzzing.InProportion(t, b, 0, 32<<10, func() { g, err = readHandshake(bytes.NewReader(b[len(Magic):])) })
 		if err != nil {
 			return
@@ -87,19 +87,19 @@ func FuzzGreeting(f *testing.F) {
 		again, err := g.encode()
 		check(t, err)
 		if back, err := readHandshake(bytes.NewReader(again[len(Magic):])); err != nil || back != g {
-			t.Fatalf("%+v became %+v: %v", g, back, err)
+			t.Fatalf("a round trip of %+v returned %+v, %v, want the same handshake", g, back, err)
 		}
 	})
 }
 
-// The part of a node's name after the dot identifies one run of the node. A
-// caller may leave it out, but a wrong one must be refused.
-func TestLivesOfANode(t *testing.T) {
+// The part of a node's name after the dot identifies its incarnation. A dialer may omit it, but a wrong one must be
+// rejected.
+func TestHandshakeChecksIncarnation(t *testing.T) {
 	e := New(Config{Cluster: testCluster, Self: "b.2", Newest: format.Newest})
 	defer e.Close()
 	for target, want := range map[string]handshakeReply{"b": replyAccepted, "b.2": replyAccepted, "b.1": replyWrongNode, "": replyWrongNode} {
 		if got := e.validateHandshake(nil, handshake{format: format.First, cluster: testCluster, target: target}); got != want {
-			t.Errorf("%q: %d, want %d", target, got, want)
+			t.Errorf("target %q got reply %d, want %d", target, got, want)
 		}
 	}
 }

@@ -21,8 +21,8 @@ import (
 )
 
 var (
-	clusterA = strings.Repeat("a1", 16)
-	quiet    = slog.New(slog.DiscardHandler)
+	clusterA   = strings.Repeat("a1", 16)
+	discardLog = slog.New(slog.DiscardHandler)
 )
 
 func check(t *testing.T, err error) {
@@ -35,18 +35,18 @@ func check(t *testing.T, err error) {
 // openTestPort opens the port of a node in a cluster.
 func openTestPort(t *testing.T, n *memnet.Network, name string) *Port {
 	t.Helper()
-	p, err := Open(Config{Network: n.Host(name), Listen: name, Log: quiet})
+	p, err := Open(Config{Network: n.Host(name), Listen: name, Log: discardLog})
 	check(t, err)
 	p.Admit(clusterA, peernet.New(peernet.Config{
-		Cluster: clusterA, Self: name, Format: func() format.Version { return format.Newest }, Newest: format.Newest, Log: quiet,
+		Cluster: clusterA, Self: name, Format: func() format.Version { return format.Newest }, Newest: format.Newest, Log: discardLog,
 	}))
 	return p
 }
 
-// refusals is how many connections were refused for a reason.
-func refusals(t *testing.T, p *Port, why string) (n float64) {
+// rejectionCount returns the value of the rejection metric for a reason.
+func rejectionCount(t *testing.T, p *Port, why string) (n float64) {
 	t.Helper()
-	synctest.Wait() // a stranger is closed before it is counted
+	synctest.Wait() // A connection is closed before its rejection is counted.
 	r := prometheus.NewRegistry()
 	r.MustRegister(p.rejections)
 	families, err := r.Gather()
@@ -61,7 +61,7 @@ func refusals(t *testing.T, p *Port, why string) (n float64) {
 	return n
 }
 
-// dialTo connects to a host as a stranger and sends b.
+// dialTo opens a raw connection to addr and sends b.
 func dialTo(t *testing.T, n *memnet.Network, addr string, b []byte) net.Conn {
 	t.Helper()
 	c, err := n.Host("stranger").Dial(context.Background(), "", addr)
@@ -73,8 +73,8 @@ func dialTo(t *testing.T, n *memnet.Network, addr string, b []byte) net.Conn {
 	return c
 }
 
-// isClosed waits until the other side has closed c.
-func isClosed(t *testing.T, c net.Conn) {
+// waitClosed waits until the other side has closed c.
+func waitClosed(t *testing.T, c net.Conn) {
 	t.Helper()
 	if _, err := io.Copy(io.Discard, c); err != nil && !strings.Contains(err.Error(), "closed pipe") {
 		t.Fatal(err)
@@ -82,44 +82,44 @@ func isClosed(t *testing.T, c net.Conn) {
 	_ = c.Close()
 }
 
-// A node that has not formed its cluster yet lets no stream in.
-func TestNoStreamsBeforeTheClusterHasFormed(t *testing.T) {
+// A node rejects peernet connections until its cluster has formed.
+func TestPeernetIsRejectedBeforeClusterHasFormed(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
-		p, err := Open(Config{Network: n.Host("b"), Listen: "b", Log: quiet})
+		p, err := Open(Config{Network: n.Host("b"), Listen: "b", Log: discardLog})
 		check(t, err)
 		defer p.Close()
-		isClosed(t, dialTo(t, n, "b", []byte(peernet.Magic)))
-		if got := refusals(t, p, "greeting"); got != 1 {
-			t.Errorf("refused: %v", got)
+		waitClosed(t, dialTo(t, n, "b", []byte(peernet.Magic)))
+		if got := rejectionCount(t, p, "greeting"); got != 1 {
+			t.Errorf("counted %v handshake rejections, want 1", got)
 		}
 	})
 }
 
-// Strangers are closed and counted: noise, silence, half a greeting.
-func TestStrangersAreClosed(t *testing.T) {
+// Connections with an unknown protocol, no data or an incomplete handshake are closed and counted.
+func TestInvalidConnectionsAreClosed(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		p := openTestPort(t, n, "b")
 		defer p.Close()
-		isClosed(t, dialTo(t, n, "b", []byte("POST")))        // as a web page can have a browser send it
-		isClosed(t, dialTo(t, n, "b", []byte{0x16, 3, 1, 2})) // TLS
-		if got := refusals(t, p, "unknown"); got != 2 {
-			t.Errorf("unknown: %v", got)
+		waitClosed(t, dialTo(t, n, "b", []byte("POST")))        // A web page could make a browser send this.
+		waitClosed(t, dialTo(t, n, "b", []byte{0x16, 3, 1, 2})) // TLS
+		if got := rejectionCount(t, p, "unknown"); got != 2 {
+			t.Errorf("counted %v unknown protocols, want 2", got)
 		}
 		began := time.Now()
-		isClosed(t, dialTo(t, n, "b", nil))
-		isClosed(t, dialTo(t, n, "b", []byte(peernet.Magic+"\x01")))
+		waitClosed(t, dialTo(t, n, "b", nil))
+		waitClosed(t, dialTo(t, n, "b", []byte(peernet.Magic+"\x01")))
 		if d := time.Since(began); d != 2*peernet.HandshakeTimeout {
-			t.Errorf("two silent connections took %v", d)
+			t.Errorf("two silent connections took %v, want %v", d, 2*peernet.HandshakeTimeout)
 		}
-		if got := refusals(t, p, "silent"); got != 2 {
-			t.Errorf("silent: %v", got)
+		if got := rejectionCount(t, p, "silent"); got != 2 {
+			t.Errorf("counted %v silent connections, want 2", got)
 		}
 	})
 }
 
-// Strangers that say nothing take a bounded number of slots.
+// The number of idle connections that wait in the handshake is limited.
 func TestHandshakesAreBounded(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
@@ -129,9 +129,9 @@ func TestHandshakesAreBounded(t *testing.T) {
 		for range maxHandshakes {
 			open = append(open, dialTo(t, n, "b", nil))
 		}
-		isClosed(t, dialTo(t, n, "b", nil))
-		if got := refusals(t, p, "busy"); got != 1 {
-			t.Errorf("busy: %v", got)
+		waitClosed(t, dialTo(t, n, "b", nil))
+		if got := rejectionCount(t, p, "busy"); got != 1 {
+			t.Errorf("counted %v connections over the limit, want 1", got)
 		}
 		for _, c := range open {
 			check(t, c.Close())
@@ -139,8 +139,9 @@ func TestHandshakesAreBounded(t *testing.T) {
 	})
 }
 
-// Who opens thousands of connections for requests shuts nobody out: the newest is served.
-func TestRequestsAreBounded(t *testing.T) {
+// A client that opens thousands of HTTP connections does not lock others out, because the newest connection is
+// always served.
+func TestHTTPConnectionsAreBounded(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		p := openTestPort(t, n, "b")
@@ -153,30 +154,31 @@ func TestRequestsAreBounded(t *testing.T) {
 			check(t, err)
 		}
 		open := len(p.conns.open)
-		if _, served := p.conns.open[newest.(*httpConn).trackedConn]; open != maxHTTPConns || !served || refusals(t, p, "busy") != 10 {
-			t.Errorf("%d are open, the newest: %v; %v refused", open, served, refusals(t, p, "busy"))
+		if _, served := p.conns.open[newest.(*httpConn).trackedConn]; open != maxHTTPConns || !served || rejectionCount(t, p, "busy") != 10 {
+			t.Errorf("got %d open connections, newest served = %v and %v evictions, want %d, true and 10",
+				open, served, rejectionCount(t, p, "busy"), maxHTTPConns)
 		}
 	})
 }
 
-// Garbage after the magic is counted like other strangers.
-func TestRequestsOfNoNode(t *testing.T) {
+// Invalid HTTP requests after the magic are counted as rejections.
+func TestInvalidHTTPRequestsAreCounted(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		p := openTestPort(t, n, "b")
 		defer p.Close()
 		mux := http.NewServeMux()
 		peerhttp.Handle(mux, "/known", func(context.Context, int) (int, error) { return 1, nil })
-		server := peerhttp.NewServer(mux, quiet)
+		server := peerhttp.NewServer(mux, discardLog)
 		defer server.Close()
 		go server.Serve(p.httpQueue) //nolint:errcheck // it ends with the port
 		const rest = " HTTP/1.1\r\nHost: b\r\nConnection: close\r\nContent-Length: 1\r\n\r\n"
 		for i, sent := range []string{"garbage\r\n\r\n", "POST /unknown" + rest + "1", "GET /known" + rest + "1", "POST /known" + rest + "{", "POST /known" + rest + "1"} {
 			c := dialTo(t, n, "b", []byte(peerhttp.Magic))
 			go func() { _, _ = io.WriteString(c, sent) }()
-			isClosed(t, c)
-			if got := refusals(t, p, "request"); got != float64(min(i+1, 4)) {
-				t.Errorf("%q: %v refused", sent, got)
+			waitClosed(t, c)
+			if got := rejectionCount(t, p, "request"); got != float64(min(i+1, 4)) {
+				t.Errorf("after %q, counted %v invalid requests, want %d", sent, got, min(i+1, 4))
 			}
 		}
 	})
@@ -195,9 +197,9 @@ func TestRequestsAreRouted(t *testing.T) {
 		check(t, err)
 		got := make([]byte, len(preface))
 		if _, err := io.ReadFull(in, got); err != nil || string(got) != preface {
-			t.Fatalf("%v: %q", err, got)
+			t.Fatalf("the server read %q, %v, want %q", got, err, preface)
 		}
 		p.Close()
-		isClosed(t, out)
+		waitClosed(t, out)
 	})
 }

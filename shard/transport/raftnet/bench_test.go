@@ -15,17 +15,17 @@ import (
 	"stockade/internal/platform"
 )
 
-// tcp is the network of the benchmark.
-type tcp struct{}
+// tcpNetwork is a network that uses real TCP connections.
+type tcpNetwork struct{}
 
-func (tcp) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
-func (tcp) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
+func (tcpNetwork) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+func (tcpNetwork) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }
 
-// transports are the compared transports: each function returns those of three nodes for some
-// shards.
-var transports = []struct {
+// benchTransports lists the transports to compare. Each open function returns the transports of three nodes for
+// each shard.
+var benchTransports = []struct {
 	name string
 	open func(b *testing.B, shards int) [][]raft.Transport
 }{
@@ -46,10 +46,10 @@ var transports = []struct {
 	{"raftnet", func(b *testing.B, shards int) [][]raft.Transport {
 		all := make([][]raft.Transport, shards)
 		for range 3 {
-			h := openOn(b, tcp{}, "127.0.0.1:0")
-			b.Cleanup(h.shut)
+			h := openNodeOn(b, tcpNetwork{}, "127.0.0.1:0")
+			b.Cleanup(h.shutdown)
 			for s := range all {
-				all[s] = append(all[s], h.serving(uint16(s)))
+				all[s] = append(all[s], h.startTransport(uint16(s)))
 			}
 		}
 		return all
@@ -82,8 +82,12 @@ func openGroups(b *testing.B, transports [][]raft.Transport) (leaders []*replica
 		var group []*replica
 		for i, t := range three {
 			group = append(group, openReplica(b, t, ids, func(c *raft.Config, _ *replica) {
-				c.SnapshotThreshold, c.TrailingLogs, c.SnapshotInterval = 1024, 256, time.Second
-				c.CommitTimeout, c.MaxAppendEntries, c.BatchApplyCh = 400*time.Millisecond, 16, true
+				c.SnapshotThreshold = 1024
+				c.TrailingLogs = 256
+				c.SnapshotInterval = time.Second
+				c.CommitTimeout = 400 * time.Millisecond
+				c.MaxAppendEntries = 16
+				c.BatchApplyCh = true
 				if i != s%3 { // the others start elections later
 					c.HeartbeatTimeout, c.ElectionTimeout = 4*c.HeartbeatTimeout, 4*c.ElectionTimeout
 				}
@@ -94,18 +98,18 @@ func openGroups(b *testing.B, transports [][]raft.Transport) (leaders []*replica
 				_ = r.Shutdown().Error()
 			}
 		})
-		l := leader(b, group)
+		l := waitForLeader(b, group)
 		check(b, l.Apply([]byte("x"), time.Second).Error())
 		leaders = append(leaders, l)
 	}
 	return leaders
 }
 
-// BenchmarkEntry measures the processor time for an entry of 1,000 bytes on all three replicas of a
+// BenchmarkEntry measures the CPU time for an entry of 1,000 bytes on all three replicas of a
 // group, with two entries at a time per group.
 func BenchmarkEntry(b *testing.B) {
 	for _, shards := range []int{1, 3, 16} {
-		for _, tt := range transports {
+		for _, tt := range benchTransports {
 			b.Run(fmt.Sprintf("%s/shards=%d", tt.name, shards), func(b *testing.B) {
 				leaders := openGroups(b, tt.open(b, shards))
 				data := make([]byte, 1000)
@@ -131,9 +135,9 @@ func BenchmarkEntry(b *testing.B) {
 	}
 }
 
-// BenchmarkIdle measures the processor time of 16 idle groups of three replicas.
+// BenchmarkIdle measures the CPU time of 16 idle groups of three replicas.
 func BenchmarkIdle(b *testing.B) {
-	for _, tt := range transports {
+	for _, tt := range benchTransports {
 		b.Run(tt.name, func(b *testing.B) {
 			openGroups(b, tt.open(b, 16))
 			<-time.After(time.Second)

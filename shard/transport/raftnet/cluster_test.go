@@ -30,27 +30,27 @@ func check(t testing.TB, err error) {
 	}
 }
 
-// network is what nodes need of one.
+// network abstracts over the in-memory network and real TCP.
 type network interface {
 	Listen(addr string) (net.Listener, error)
 	Dial(ctx context.Context, node, addr string) (net.Conn, error)
 }
 
-// host is a node that only has a Net.
-type host struct {
+// testNode is a node that consists only of a Net.
+type testNode struct {
 	*Net
 	listener net.Listener
 	done     sync.WaitGroup
 }
 
-// open opens a node on a host of a network in memory.
-func open(t testing.TB, n *memnet.Network, name string) *host {
+// openNode starts a node on an in-memory network.
+func openNode(t testing.TB, n *memnet.Network, name string) *testNode {
 	t.Helper()
-	return openOn(t, n.Host(name), name)
+	return openNodeOn(t, n.Host(name), name)
 }
 
-// openOn opens a node whose name is its address.
-func openOn(t testing.TB, n network, listen string) *host {
+// openNodeOn starts a node whose name is the address on which it listens.
+func openNodeOn(t testing.TB, n network, listen string) *testNode {
 	t.Helper()
 	l, err := n.Listen(listen)
 	check(t, err)
@@ -59,7 +59,7 @@ func openOn(t testing.TB, n network, listen string) *host {
 		Cluster: testCluster, Self: name, Format: func() format.Version { return format.Newest }, Newest: format.Newest, Log: log,
 		Dial: func(ctx context.Context, to string) (net.Conn, error) { return n.Dial(ctx, to, to) },
 	})
-	h := &host{listener: l, Net: New(e, Config{
+	h := &testNode{listener: l, Net: New(e, Config{
 		Self: raft.ServerID(name), Shards: 16, Timeout: 10 * time.Second, HeartbeatDelay: 50 * time.Millisecond, Log: log,
 	})}
 	h.done.Go(func() {
@@ -79,14 +79,14 @@ func openOn(t testing.TB, n network, listen string) *host {
 	return h
 }
 
-func (h *host) shut() {
+func (h *testNode) shutdown() {
 	_ = h.listener.Close()
 	h.endpoint.Close()
 	h.done.Wait()
 }
 
-// serving opens the transport of a shard without a gate.
-func (h *host) serving(shard uint16) *Transport {
+// startTransport opens and runs the transport of a shard, without a filter.
+func (h *testNode) startTransport(shard uint16) *Transport {
 	t := h.Transport(shard, make(chan raft.RPC), nil)
 	h.done.Go(t.Run)
 	for h.transport(shard) != t {
@@ -95,33 +95,33 @@ func (h *host) serving(shard uint16) *Transport {
 	return t
 }
 
-// notes is a state machine that counts entries and keeps the last one.
-type notes struct {
-	mu      sync.Mutex
-	count   int
-	last    string
-	content int // bytes of a snapshot
+// countingFSM is a state machine that counts entries and stores the last one.
+type countingFSM struct {
+	mu              sync.Mutex
+	count           int
+	last            string
+	snapshotPadding int // bytes of padding in each snapshot
 }
 
-func (n *notes) Apply(l *raft.Log) any {
+func (n *countingFSM) Apply(l *raft.Log) any {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.count, n.last = n.count+1, string(l.Data)
 	return nil
 }
 
-func (n *notes) state() (int, string) {
+func (n *countingFSM) state() (int, string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.count, n.last
 }
 
-func (n *notes) Snapshot() (raft.FSMSnapshot, error) {
+func (n *countingFSM) Snapshot() (raft.FSMSnapshot, error) {
 	count, last := n.state()
-	return frozen{fmt.Sprintf("%d %s", count, last), n.content}, nil
+	return paddedSnapshot{fmt.Sprintf("%d %s", count, last), n.snapshotPadding}, nil
 }
 
-func (n *notes) Restore(r io.ReadCloser) error {
+func (n *countingFSM) Restore(r io.ReadCloser) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if _, err := fmt.Fscan(r, &n.count, &n.last); err != nil {
@@ -131,31 +131,33 @@ func (n *notes) Restore(r io.ReadCloser) error {
 	return err
 }
 
-// frozen is a snapshot, padded with spaces.
-type frozen struct {
+// paddedSnapshot is a snapshot of a countingFSM, padded with spaces.
+type paddedSnapshot struct {
 	text string
 	size int
 }
 
-func (f frozen) Persist(sink raft.SnapshotSink) error {
+func (f paddedSnapshot) Persist(sink raft.SnapshotSink) error {
 	_, err := io.WriteString(sink, f.text+" "+strings.Repeat(" ", f.size))
 	return errors.Join(err, sink.Close())
 }
 
-func (frozen) Release() {}
+func (paddedSnapshot) Release() {}
 
 // replica is a member of a group with in-memory stores.
 type replica struct {
 	*raft.Raft
-	notes notes
-	id    raft.ServerID
+	fsm countingFSM
+	id  raft.ServerID
 }
 
-// openReplica starts a member of a new group, with settings adapted by change.
+// openReplica starts a member of a new Raft group. If change is not nil, it can adjust the configuration.
 func openReplica(t testing.TB, trans raft.Transport, group []raft.ServerID, change func(*raft.Config, *replica)) *replica {
 	t.Helper()
 	conf := raft.DefaultConfig()
-	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = 500*time.Millisecond, 500*time.Millisecond, 500*time.Millisecond
+	conf.HeartbeatTimeout = 500 * time.Millisecond
+	conf.ElectionTimeout = 500 * time.Millisecond
+	conf.LeaderLeaseTimeout = 500 * time.Millisecond
 	conf.LocalID = raft.ServerID(trans.LocalAddr())
 	conf.Logger, conf.NoLegacyTelemetry = hclog.NewNullLogger(), true
 	r := &replica{id: conf.LocalID}
@@ -169,13 +171,13 @@ func openReplica(t testing.TB, trans raft.Transport, group []raft.ServerID, chan
 	}
 	check(t, raft.BootstrapCluster(conf, store, store, snapshots, trans, servers))
 	var err error
-	r.Raft, err = raft.NewRaft(conf, &r.notes, store, store, snapshots, trans)
+	r.Raft, err = raft.NewRaft(conf, &r.fsm, store, store, snapshots, trans)
 	check(t, err)
 	return r
 }
 
-// leader waits until replicas follow a leader.
-func leader(t testing.TB, group []*replica) *replica {
+// waitForLeader waits until one of the replicas is the verified leader, and returns it.
+func waitForLeader(t testing.TB, group []*replica) *replica {
 	t.Helper()
 	for began := time.Now(); time.Since(began) < time.Minute; <-time.After(10 * time.Millisecond) {
 		for _, r := range group {
@@ -188,13 +190,13 @@ func leader(t testing.TB, group []*replica) *replica {
 	return nil
 }
 
-// agree waits until all have applied the same entries.
-func agree(t testing.TB, group []*replica, last string) {
+// waitForApplied waits until the last entry that every replica has applied is last.
+func waitForApplied(t testing.TB, group []*replica, last string) {
 	t.Helper()
 	for began := time.Now(); time.Since(began) < time.Minute; <-time.After(10 * time.Millisecond) {
 		same := true
 		for _, r := range group {
-			_, got := r.notes.state()
+			_, got := r.fsm.state()
 			same = same && got == last
 		}
 		if same {
@@ -202,7 +204,7 @@ func agree(t testing.TB, group []*replica, last string) {
 		}
 	}
 	for _, r := range group {
-		count, got := r.notes.state()
+		count, got := r.fsm.state()
 		t.Errorf("%s has applied %d entries, the last was %.20q, want %q", r.id, count, got, last)
 	}
 	t.FailNow()

@@ -13,8 +13,8 @@ import (
 
 var fromB = rpcHeader("b")
 
-// samples are requests as they arrive from b.
-var samples = []struct {
+// sampleRequests pairs messages with the Raft requests to which they decode when they come from node b.
+var sampleRequests = []struct {
 	kind    peernet.Kind
 	message peernet.Message
 	command any
@@ -37,11 +37,11 @@ var samples = []struct {
 	{peernet.KindTakeOver, peernet.Text(""), &raft.TimeoutNowRequest{RPCHeader: fromB}},
 }
 
-func TestRequestsArriveAsTheyWere(t *testing.T) {
-	for _, s := range samples {
+func TestRequestRoundTrip(t *testing.T) {
+	for _, s := range sampleRequests {
 		body := s.message.AppendTo(nil)
 		if len(body) != s.message.Size() {
-			t.Errorf("%T has %d bytes, not %d", s.command, len(body), s.message.Size())
+			t.Errorf("%T was encoded in %d bytes, want %d", s.command, len(body), s.message.Size())
 		}
 		got, err := decodeRequest(s.kind, body, fromB)
 		if err != nil || !reflect.DeepEqual(got, s.command) {
@@ -49,24 +49,24 @@ func TestRequestsArriveAsTheyWere(t *testing.T) {
 		}
 		for n := range body {
 			if got, err := decodeRequest(s.kind, body[:n], fromB); err == nil && reflect.DeepEqual(got, s.command) {
-				t.Errorf("%T: %d of %d bytes are enough", s.command, n, len(body))
+				t.Errorf("%T was decoded from %d of %d bytes, want an error or a different request", s.command, n, len(body))
 			}
 		}
 	}
 }
 
-func TestAnswersArriveAsTheyWere(t *testing.T) {
+func TestResponseRoundTrip(t *testing.T) {
 	for _, a := range []response{{}, {1, 2, flagYes}, {1 << 60, 1 << 50, flagYes | flagNoBackoff}} {
 		if got, err := decodeResponse(a.AppendTo(nil)); err != nil || got != a {
-			t.Errorf("%+v became %+v: %v", a, got, err)
+			t.Errorf("a round trip of %+v returned %+v, %v, want the same response", a, got, err)
 		}
 	}
 }
 
-// FuzzRequests decodes arbitrary bytes as requests and answers. False lengths
-// must not allocate memory, and accepted input must equal its own encoding.
+// FuzzRequests decodes arbitrary bytes as requests and responses. False lengths must not allocate memory, and
+// accepted input must equal its own encoding.
 func FuzzRequests(f *testing.F) {
-	for _, s := range samples {
+	for _, s := range sampleRequests {
 		f.Add(byte(s.kind), s.message.AppendTo(nil))
 	}
 	f.Add(byte(peernet.KindAnswer), response{1, 2, 3}.AppendTo(nil))
@@ -74,7 +74,7 @@ func FuzzRequests(f *testing.F) {
 	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
 		var command any
 		var err error
-		// An entry of 25 bytes is a raft.Log.
+		// Each entry of 25 bytes becomes a raft.Log.
 		fuzzing.InProportion(t, body, 32, 4<<10, func() {
 			switch k := peernet.Kind(kind); k {
 			case peernet.KindAnswer:
@@ -100,7 +100,7 @@ func FuzzRequests(f *testing.F) {
 			return
 		}
 		if !bytes.Equal(again, body) {
-			t.Errorf("%x became %x", body, again)
+			t.Errorf("a round trip of %x returned %x, want the same bytes", body, again)
 		}
 	})
 }

@@ -21,10 +21,10 @@ func TestGroupsSurvivePartitions(t *testing.T) {
 		ids := []raft.ServerID{"a", "b", "c"}
 		groups := make([][]*replica, 4)
 		for _, id := range ids {
-			h := open(t, n, string(id))
-			defer h.shut()
+			h := openNode(t, n, string(id))
+			defer h.shutdown()
 			for s := range groups {
-				r := openReplica(t, h.serving(uint16(s)), ids, nil)
+				r := openReplica(t, h.startTransport(uint16(s)), ids, nil)
 				defer func() { check(t, r.Shutdown().Error()) }()
 				groups[s] = append(groups[s], r)
 			}
@@ -32,7 +32,7 @@ func TestGroupsSurvivePartitions(t *testing.T) {
 		for round := range 12 {
 			for s, group := range groups {
 				last := fmt.Sprintf("%d-%d", round, s)
-				l := leader(t, group)
+				l := waitForLeader(t, group)
 				n.Isolate(string(l.id), true)
 				rest := make([]*replica, 0, 2)
 				for _, r := range group {
@@ -40,38 +40,38 @@ func TestGroupsSurvivePartitions(t *testing.T) {
 						rest = append(rest, r)
 					}
 				}
-				check(t, leader(t, rest).Apply([]byte(last), 0).Error())
+				check(t, waitForLeader(t, rest).Apply([]byte(last), 0).Error())
 				n.Isolate(string(l.id), false)
-				agree(t, group, last)
+				waitForApplied(t, group, last)
 			}
 		}
 	})
 }
 
-// slowNetwork is a network with a delay.
+// slowNetwork returns a network that delays each packet.
 func slowNetwork(t *testing.T, delay time.Duration) *memnet.Network {
 	w := memnet.NewWires(func() time.Duration { return delay }, nil)
 	t.Cleanup(w.Wait)
 	return memnet.NewOver(w)
 }
 
-// A replica gets a snapshot that takes seconds. No other shard may lose its leader meanwhile.
-func TestSnapshotHoldsUpNoOtherShard(t *testing.T) {
+// While a replica receives a snapshot that takes seconds, no other shard may lose its leader.
+func TestSnapshotDoesNotDelayOtherShards(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n, ids := slowNetwork(t, 5*time.Millisecond), []raft.ServerID{"a", "b", "c"}
 		var large, other []*replica
 		for _, id := range ids {
-			h := open(t, n, string(id))
-			defer h.shut()
-			large = append(large, openReplica(t, h.serving(0), ids, func(c *raft.Config, r *replica) {
-				c.TrailingLogs, r.notes.content = 1, 32<<20
+			h := openNode(t, n, string(id))
+			defer h.shutdown()
+			large = append(large, openReplica(t, h.startTransport(0), ids, func(c *raft.Config, r *replica) {
+				c.TrailingLogs, r.fsm.snapshotPadding = 1, 32<<20
 			}))
-			other = append(other, openReplica(t, h.serving(1), ids, nil))
+			other = append(other, openReplica(t, h.startTransport(1), ids, nil))
 		}
 		for _, r := range append(other, large...) {
 			defer func() { check(t, r.Shutdown().Error()) }()
 		}
-		l := leader(t, large)
+		l := waitForLeader(t, large)
 		away := large[0]
 		if away == l {
 			away = large[1]
@@ -82,35 +82,35 @@ func TestSnapshotHoldsUpNoOtherShard(t *testing.T) {
 		}
 		check(t, l.Snapshot().Error())
 		n.Isolate(string(away.id), false)
-		leader(t, other)
+		waitForLeader(t, other)
 		time.Sleep(2 * time.Second) // the returning replica may have disturbed it
-		was := leader(t, other)
+		was := waitForLeader(t, other)
 		term := was.CurrentTerm()
-		agree(t, large, "99")
+		waitForApplied(t, large, "99")
 		if got := away.Stats()["last_snapshot_index"]; got == "0" {
-			t.Error("it came without a snapshot")
+			t.Error("the replica caught up without a snapshot, want it to install one")
 		}
-		if now := leader(t, other); now != was || now.CurrentTerm() != term {
-			t.Errorf("the other shard has leader %s in term %d, and had %s in %d", now.id, now.CurrentTerm(), was.id, term)
+		if now := waitForLeader(t, other); now != was || now.CurrentTerm() != term {
+			t.Errorf("the other shard has leader %s in term %d, want %s in term %d as before", now.id, now.CurrentTerm(), was.id, term)
 		}
 	})
 }
 
-// Hazard: the library's transport handles heartbeats on its own goroutine, not in Raft's main loop
-// (hashicorp/raft issue 695). Ours must not.
+// The library's transport handles heartbeats on its own goroutine instead of Raft's main loop, which is a hazard
+// (hashicorp/raft issue 695). This package's transport must not do that.
 func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 	tests := map[string]struct {
 		open     func(*testing.T) (from, to raft.Transport)
 		shortcut bool
 	}{
 		"raftnet": {func(t *testing.T) (raft.Transport, raft.Transport) {
-			var hosts []*host
+			var hosts []*testNode
 			for range 2 {
-				h := openOn(t, tcp{}, "127.0.0.1:0")
-				t.Cleanup(h.shut)
+				h := openNodeOn(t, tcpNetwork{}, "127.0.0.1:0")
+				t.Cleanup(h.shutdown)
 				hosts = append(hosts, h)
 			}
-			return hosts[0].serving(0), hosts[1].serving(0)
+			return hosts[0].startTransport(0), hosts[1].startTransport(0)
 		}, false},
 		// If this one fails, the library has changed.
 		"library": {func(t *testing.T) (raft.Transport, raft.Transport) {
@@ -145,19 +145,18 @@ func TestHeartbeatsGoThroughTheMainLoop(t *testing.T) {
 			req := &raft.AppendEntriesRequest{RPCHeader: rpcHeader("a"), Term: 1}
 			var resp raft.AppendEntriesResponse
 			if err := from.AppendEntries(raft.ServerID(to.LocalAddr()), to.LocalAddr(), req, &resp); err != nil || !resp.Success {
-				t.Fatal(err, resp)
+				t.Fatalf("AppendEntries returned %+v, %v, want success", resp, err)
 			}
 			if shortcut.Load() != tt.shortcut {
-				t.Errorf("past the main loop: %v, want %v", shortcut.Load(), tt.shortcut)
+				t.Errorf("the heartbeat bypassed the main loop = %v, want %v", shortcut.Load(), tt.shortcut)
 			}
 		})
 	}
 }
 
-// Hazard: the pipeline can block a follower silently (hashicorp/raft issue 612), so there must be
-// none.
-func TestThereIsNoPipeline(t *testing.T) {
+// Pipelining must be disabled, because it can block a follower silently (hashicorp/raft issue 612).
+func TestPipeliningIsDisabled(t *testing.T) {
 	if _, err := new(Transport).AppendEntriesPipeline("b", "b"); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
-		t.Errorf("got %v", err)
+		t.Errorf("AppendEntriesPipeline returned %v, want ErrPipelineReplicationNotSupported", err)
 	}
 }

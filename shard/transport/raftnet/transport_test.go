@@ -15,9 +15,8 @@ import (
 	"stockade/shard/transport/peernet"
 )
 
-// followers answers a shard's requests with the index of the last entry, until the transport is
-// closed.
-func followers(tr *Transport) {
+// startFakeFollower acknowledges all append requests on tr in the background, until the transport is closed.
+func startFakeFollower(tr *Transport) {
 	go func() {
 		for {
 			select {
@@ -31,8 +30,8 @@ func followers(tr *Transport) {
 	}()
 }
 
-// entries asks b to append entries after the one at index.
-func entries(tr *Transport, index uint64, data ...string) (raft.AppendEntriesResponse, error) {
+// appendEntries asks node b to append entries after the given index.
+func appendEntries(tr *Transport, index uint64, data ...string) (raft.AppendEntriesResponse, error) {
 	req := &raft.AppendEntriesRequest{Term: 1, PrevLogEntry: index, PrevLogTerm: 1}
 	for i, d := range data {
 		req.Entries = append(req.Entries, &raft.Log{Index: index + uint64(i) + 1, Term: 1, Data: []byte(d)})
@@ -42,26 +41,26 @@ func entries(tr *Transport, index uint64, data ...string) (raft.AppendEntriesRes
 	return resp, err
 }
 
-// twoNodes are a and b on a network, in a bubble.
-func twoNodes(t *testing.T, n *memnet.Network, f func(a, b *host)) {
-	a, b := open(t, n, "a"), open(t, n, "b")
-	defer a.shut()
-	defer b.shut()
+// withTwoNodes runs f with two nodes named a and b.
+func withTwoNodes(t *testing.T, n *memnet.Network, f func(a, b *testNode)) {
+	a, b := openNode(t, n, "a"), openNode(t, n, "b")
+	defer a.shutdown()
+	defer b.shutdown()
 	f(a, b)
 }
 
-// A shard that does not answer must not delay others. Its queue is limited, and so are waits; a
-// late answer must not be matched to another request.
-func TestSlowShardHoldsUpNoOther(t *testing.T) {
+// A shard that does not respond must not delay other shards. Its queue and the wait for it are bounded, and a late
+// response must not be matched to another request.
+func TestSlowShardDoesNotDelayOthers(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		twoNodes(t, memnet.New(), func(a, b *host) {
-			slow, other := a.serving(1), a.serving(2)
-			stuck := b.serving(1)
-			followers(b.serving(2))
+		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
+			slow, other := a.startTransport(1), a.startTransport(2)
+			stuck := b.startTransport(1)
+			startFakeFollower(b.startTransport(2))
 			var timeouts, busy atomic.Int32
 			for range maxQueuedRequests + 5 {
 				go func() {
-					switch _, err := entries(slow, 7); {
+					switch _, err := appendEntries(slow, 7); {
 					case errors.Is(err, peernet.ErrTimeout):
 						timeouts.Add(1)
 					case err != nil && err.Error() == errQueueFull.Error():
@@ -72,42 +71,42 @@ func TestSlowShardHoldsUpNoOther(t *testing.T) {
 				}()
 			}
 			synctest.Wait()
-			if _, err := entries(other, 1); err != nil {
+			if _, err := appendEntries(other, 1); err != nil {
 				t.Error(err)
 			}
 			time.Sleep(11 * time.Second)
-			if timeouts.Load() != maxQueuedRequests+1 || busy.Load() != 4 { // Raft has one
-				t.Errorf("%d were overdue, %d refused", timeouts.Load(), busy.Load())
+			if timeouts.Load() != maxQueuedRequests+1 || busy.Load() != 4 { // One request has already left the queue.
+				t.Errorf("got %d timeouts and %d rejections, want %d and 4", timeouts.Load(), busy.Load(), maxQueuedRequests+1)
 			}
-			followers(stuck) // now all are answered
+			startFakeFollower(stuck) // Now all queued requests get their responses.
 			synctest.Wait()
-			if resp, err := entries(slow, 8); err != nil || resp.LastLog != 8 {
-				t.Errorf("another's answer: %+v, %v", resp, err)
+			if resp, err := appendEntries(slow, 8); err != nil || resp.LastLog != 8 {
+				t.Errorf("got response %+v, %v, want this request's own, with LastLog 8", resp, err)
 			}
 		})
 	})
 }
 
-// While a server can't be reached, entries fail once and not as fast as Raft repeats them: it would pause for ten
-// seconds after that, also when the server is back.
-func TestEntriesWaitForTheirServer(t *testing.T) {
+// While a server is unreachable, an append must wait and fail once. If it failed as fast as Raft retries, Raft
+// would back off for ten seconds, even after the server has returned.
+func TestAppendWaitsForReconnect(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
-		twoNodes(t, n, func(a, b *host) {
-			tr := a.serving(1)
-			followers(b.serving(1))
+		withTwoNodes(t, n, func(a, b *testNode) {
+			tr := a.startTransport(1)
+			startFakeFollower(b.startTransport(1))
 			n.Isolate("b", true)
-			if _, err := entries(tr, 1); err == nil {
-				t.Fatal("b was reached")
+			if _, err := appendEntries(tr, 1); err == nil {
+				t.Fatal("the append to the isolated node succeeded, want an error")
 			}
 			const away = 3 * time.Second
 			back := time.Now().Add(away)
 			time.AfterFunc(away, func() { n.Isolate("b", false) })
-			if _, err := entries(tr, 1); !errors.Is(err, peernet.ErrUnreachable) || time.Now().Before(back) {
-				t.Errorf("failed %v before b was back: %v", time.Until(back), err)
+			if _, err := appendEntries(tr, 1); !errors.Is(err, peernet.ErrUnreachable) || time.Now().Before(back) {
+				t.Errorf("the append returned %v, %v before b was back, want ErrUnreachable after that", err, time.Until(back))
 			}
-			if _, err := entries(tr, 1); err != nil || time.Since(back) > time.Second {
-				t.Errorf("%v after b was back: %v", time.Since(back), err)
+			if _, err := appendEntries(tr, 1); err != nil || time.Since(back) > time.Second {
+				t.Errorf("the append returned %v, %v after b was back, want success within 1s", err, time.Since(back))
 			}
 		})
 	})
@@ -116,43 +115,44 @@ func TestEntriesWaitForTheirServer(t *testing.T) {
 // Closing a transport ends its requests in both directions.
 func TestClosedTransport(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		twoNodes(t, memnet.New(), func(a, b *host) {
-			tr, there := a.serving(1), b.serving(1)
+		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
+			tr, there := a.startTransport(1), b.startTransport(1)
 			for _, closed := range []*Transport{there, tr} {
 				began := time.Now()
 				var ended sync.WaitGroup
-				for range 3 { // Raft has one, the others wait
+				for range 3 { // One request is being handled, and the others are queued.
 					ended.Go(func() {
-						if _, err := entries(tr, 1); err == nil || err.Error() != errNoReplica.Error() {
-							t.Error(err)
+						if _, err := appendEntries(tr, 1); err == nil || err.Error() != errNoReplica.Error() {
+							t.Errorf("the append returned %v, want %v", err, errNoReplica)
 						}
 					})
 				}
 				synctest.Wait()
 				check(t, closed.Close())
-				if ended.Wait(); time.Since(began) > 0 {
-					t.Errorf("they ended after %v", time.Since(began))
+				ended.Wait()
+				if time.Since(began) > 0 {
+					t.Errorf("the requests ended after %v, want no delay", time.Since(began))
 				}
-				b.serving(1)
+				b.startTransport(1)
 			}
-			if _, err := entries(tr, 1); err == nil {
-				t.Error("a closed transport asks")
+			if _, err := appendEntries(tr, 1); err == nil {
+				t.Error("an append on a closed transport succeeded, want an error")
 			}
-			if _, err := entries(a.serving(2), 1); err == nil || err.Error() != errNoReplica.Error() {
-				t.Errorf("asked a shard that is not there: %v", err)
+			if _, err := appendEntries(a.startTransport(2), 1); err == nil || err.Error() != errNoReplica.Error() {
+				t.Errorf("an append to a shard without a replica returned %v, want %v", err, errNoReplica)
 			}
 		})
 	})
 }
 
-// oddGate passes requests whose previous entry is odd.
-type oddGate struct {
-	t       *testing.T
-	busy    atomic.Bool // Raft has a request
-	settled atomic.Int32
+// oddIndexFilter passes only the requests whose previous index is odd. Its fifth WaitSynced call fails.
+type oddIndexFilter struct {
+	t     *testing.T
+	busy  atomic.Bool // Raft has a request
+	syncs atomic.Int32
 }
 
-func (g *oddGate) Check(rpc *raft.RPC) bool {
+func (g *oddIndexFilter) Check(rpc *raft.RPC) bool {
 	if g.busy.Load() {
 		g.t.Error("a request is checked while Raft is busy")
 	}
@@ -164,19 +164,19 @@ func (g *oddGate) Check(rpc *raft.RPC) bool {
 	return true
 }
 
-func (g *oddGate) Settle() error {
-	if g.settled.Add(1) == 5 {
+func (g *oddIndexFilter) Settle() error {
+	if g.syncs.Add(1) == 5 {
 		return errors.New("it is the last one")
 	}
 	return nil
 }
 
-// A request is checked after Raft has finished the previous one. Raft must not get a refused one,
-// and no answer may be sent if Settle fails.
-func TestGate(t *testing.T) {
+// A request is checked only after Raft has finished the previous one. Raft must not receive a request that the
+// filter rejects, and a failure of WaitSynced must replace Raft's response with an error.
+func TestRPCFilter(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		twoNodes(t, memnet.New(), func(a, b *host) {
-			g := &oddGate{t: t}
+		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
+			g := &oddIndexFilter{t: t}
 			to := b.Transport(1, make(chan raft.RPC), g)
 			b.done.Go(to.Run)
 			synctest.Wait()
@@ -188,20 +188,21 @@ func TestGate(t *testing.T) {
 					rpc.Respond(&raft.AppendEntriesResponse{LastLog: rpc.Command.(*raft.AppendEntriesRequest).PrevLogEntry}, nil)
 				}
 			}()
-			from := a.serving(1)
+			from := a.startTransport(1)
 			var all sync.WaitGroup
-			var refused atomic.Int32
+			var rejected atomic.Int32
 			for i := range uint64(10) {
 				all.Go(func() {
-					if resp, err := entries(from, i+1); err != nil {
-						refused.Add(1)
+					if resp, err := appendEntries(from, i+1); err != nil {
+						rejected.Add(1)
 					} else if resp.LastLog != i+1 || i%2 != 0 {
-						t.Errorf("request %d: %+v", i+1, resp)
+						t.Errorf("request %d got response %+v, want only odd requests to succeed, each with its own index", i+1, resp)
 					}
 				})
 			}
-			if all.Wait(); refused.Load() != 6 {
-				t.Errorf("%d were refused, want 6", refused.Load())
+			all.Wait()
+			if rejected.Load() != 6 {
+				t.Errorf("%d requests were rejected, want 6", rejected.Load())
 			}
 		})
 	})

@@ -15,17 +15,16 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-// TestDispatcherTellsTheTruth sends proposals to three nodes with all faults of
-// networks and Raft groups: the answer is lost, a command is applied long after
-// an unknown outcome, refused with right and wrong hints, not answered, or
-// answered late. Virtual time allows thousands of runs.
+// TestDispatcherOutcomesUnderFaults sends proposals to three nodes that simulate the faults of networks and Raft
+// groups. Responses are lost, late or missing, commands are applied long after an unknown outcome, and rejections
+// carry right and wrong hints. Virtual time allows thousands of runs.
 //
-// These must always hold:
-//   - each proposal ends exactly once, and by its deadline;
-//   - one that ended as NotApplied is never applied, not even later;
-//   - one that ended as Applied was applied;
-//   - one marked Once is applied at most once.
-func TestDispatcherTellsTheTruth(t *testing.T) {
+// These invariants must always hold:
+//   - Each proposal ends exactly once, and by its deadline.
+//   - A proposal that ended as NotApplied is never applied, not even later.
+//   - A proposal that ended as Applied was applied.
+//   - A proposal marked NoRetry is applied at most once.
+func TestDispatcherOutcomesUnderFaults(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		seed := rapid.Uint64().Draw(rt, "seed")
 		faults := rapid.IntRange(0, 100).Draw(rt, "faults in percent")
@@ -52,7 +51,7 @@ type faultyCluster struct {
 	late    []string
 }
 
-// faultyRun does one run and returns what went wrong.
+// faultyRun performs one run and returns the violated invariants.
 func faultyRun(seed uint64, faults int) []string {
 	c := &faultyCluster{
 		rng: rand.New(rand.NewPCG(seed, 1)), faults: faults,
@@ -61,7 +60,7 @@ func faultyRun(seed uint64, faults int) []string {
 	dir := NewDirectory(DirectoryConfig{Shards: 1})
 	for _, id := range []NodeID{"n1", "n2", "n3"} {
 		n := &fakeNode{propose: c.propose}
-		n.status = leads(id, 1)
+		n.status = leaderStatus(id, 1)
 		n.status.Shards = []ShardStatus{{Leader: "n2", Term: 1, Ready: id == "n2"}}
 		dir.SetMember(id, n)
 	}
@@ -73,7 +72,7 @@ func faultyRun(seed uint64, faults int) []string {
 	<-time.After(2 * faultyTimeout) // after all deadlines and late applications
 	synctest.Wait()
 	dir.Close()
-	return c.judge()
+	return c.violations()
 }
 
 func (c *faultyCluster) send(d *Dispatcher, name string, once bool) {
@@ -91,7 +90,7 @@ func (c *faultyCluster) send(d *Dispatcher, name string, once bool) {
 	})
 }
 
-// propose handles an attempt in each node.
+// propose handles an attempt on any node, with a random fault.
 func (c *faultyCluster) propose(p *Proposal) {
 	c.mu.Lock()
 	fault := c.rng.IntN(100) < c.faults
@@ -103,29 +102,29 @@ func (c *faultyCluster) propose(p *Proposal) {
 	name := string(p.Command)
 	if !fault {
 		c.apply(name)
-		after(delay/2, func() { p.Done(Response{Outcome: Applied}) })
+		runAfter(delay/2, func() { p.Done(Response{Outcome: Applied}) })
 		return
 	}
 	switch kind {
-	case 0: // applied, and the answer is lost
+	case 0: // applied, and the response is lost
 		c.apply(name)
-		after(delay, func() { p.Done(Response{Outcome: Unknown, Reason: reason}) })
+		runAfter(delay, func() { p.Done(Response{Outcome: Unknown, Reason: reason}) })
 	case 1: // unknown, and applied later
 		p.Done(Response{Outcome: Unknown, Reason: reason})
-		after(10*delay, func() { c.apply(name) })
+		runAfter(10*delay, func() { c.apply(name) })
 	case 2: // unknown, and never applied
-		after(delay, func() { p.Done(Response{Outcome: Unknown, Reason: reason}) })
-	case 3: // no answer, and applied much later
-		after(10*delay, func() { c.apply(name) })
-	case 4: // another leader, or not
-		after(delay/4, func() { p.Done(Response{Outcome: NotApplied, Reason: ReasonNotLeader, Leader: hint}) })
+		runAfter(delay, func() { p.Done(Response{Outcome: Unknown, Reason: reason}) })
+	case 3: // no response, and applied much later
+		runAfter(10*delay, func() { c.apply(name) })
+	case 4: // not the leader, with a random hint
+		runAfter(delay/4, func() { p.Done(Response{Outcome: NotApplied, Reason: ReasonNotLeader, Leader: hint}) })
 	case 5:
-		after(delay, func() { p.Done(Response{Outcome: NotApplied, Reason: reason, Leader: hint}) })
+		runAfter(delay, func() { p.Done(Response{Outcome: NotApplied, Reason: reason, Leader: hint}) })
 	}
 }
 
-// after calls f later, or at once when d is 0.
-func after(d time.Duration, f func()) {
+// runAfter calls f later, or at once when d is 0.
+func runAfter(d time.Duration, f func()) {
 	if d == 0 {
 		f()
 		return
@@ -139,7 +138,7 @@ func (c *faultyCluster) apply(name string) {
 	c.applied[name]++
 }
 
-func (c *faultyCluster) judge() (problems []string) {
+func (c *faultyCluster) violations() (problems []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range faultyProposals {
@@ -155,7 +154,7 @@ func (c *faultyCluster) judge() (problems []string) {
 		case r.Outcome == Applied && times == 0:
 			problems = append(problems, fmt.Sprintf("proposal %s ended as applied and was not", name))
 		case i%3 == 0 && times > 1:
-			problems = append(problems, fmt.Sprintf("proposal %s, marked Once, was applied %d times", name, times))
+			problems = append(problems, fmt.Sprintf("proposal %s, marked NoRetry, was applied %d times", name, times))
 		}
 	}
 	if len(c.late) > 0 {

@@ -12,8 +12,8 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// twoNodes is a cluster of 100 shards: n1 leads the even ones, n2 the odd ones.
-func twoNodes(n1, n2 *fakeNode) *Dispatcher {
+// newTwoNodeDispatcher returns a dispatcher for 100 shards. Node n1 leads the even shards, and n2 the odd ones.
+func newTwoNodeDispatcher(n1, n2 *fakeNode) *Dispatcher {
 	var even, odd []allocator.ShardID
 	for s := range allocator.ShardID(100) {
 		if s%2 == 0 {
@@ -22,84 +22,85 @@ func twoNodes(n1, n2 *fakeNode) *Dispatcher {
 			odd = append(odd, s)
 		}
 	}
-	n1.status, n2.status = leads("n1", 1, even...), leads("n2", 1, odd...)
+	n1.status, n2.status = leaderStatus("n1", 1, even...), leaderStatus("n2", 1, odd...)
 	dir := NewDirectory(DirectoryConfig{Shards: 100})
 	dir.SetMember("n1", n1)
 	dir.SetMember("n2", n2)
 	return NewDispatcher(DispatcherConfig{Directory: dir})
 }
 
-func TestBucketsAsksEachLeaderOnce(t *testing.T) {
+func TestReadBucketsSendsOneRequestPerLeader(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var asked atomic.Int64
 		n1, n2 := &fakeNode{}, &fakeNode{}
 		count := func(r BucketsRequest) ([]BucketAnswer, error) {
 			asked.Add(1)
 			if len(r.Shards) != 50 || !r.Strong || r.SKU != "a" {
-				t.Errorf("asked %+v", r)
+				t.Errorf("got request %+v, want a strong read of SKU a from 50 shards", r)
 			}
 			return (&fakeNode{}).Buckets(t.Context(), r)
 		}
 		n1.buckets, n2.buckets = count, count
-		d := twoNodes(n1, n2)
+		d := newTwoNodeDispatcher(n1, n2)
 		synctest.Wait() // now the directory knows the leaders
 		all := d.Buckets(t.Context(), "a", true)
 		if len(all.Missing) != 0 || len(all.Cut) != 100 || asked.Load() != 2 {
-			t.Errorf("%d reports, %v missing, %d questions", len(all.Cut), all.Missing, asked.Load())
+			t.Errorf("got %d reports with %v missing from %d requests, want all 100 from 2", len(all.Cut), all.Missing, asked.Load())
 		}
 		for i := range all.Cut {
 			if int(all.Cut[i].Shard) != i {
-				t.Fatalf("report %d is of shard %d", i, all.Cut[i].Shard)
+				t.Fatalf("report %d is from shard %d, want shard order", i, all.Cut[i].Shard)
 			}
 		}
 		d.Directory().Close()
 	})
 }
 
-func TestBucketsRepeatsWhatIsMissing(t *testing.T) {
+func TestReadBucketsRetriesMissingShards(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n1, n2 := &fakeNode{}, &fakeNode{}
 		tries := 0
 		n2.buckets = func(r BucketsRequest) ([]BucketAnswer, error) {
-			if tries++; tries == 1 {
+			tries++
+			if tries == 1 {
 				return nil, errors.New("no luck")
 			}
 			responses, _ := (&fakeNode{}).Buckets(t.Context(), r)
 			if tries == 2 { // one shard is not ready yet
 				responses[0] = BucketAnswer{Shard: r.Shards[0], Reason: ReasonNotReady}
 			} else if len(r.Shards) != 1 {
-				t.Errorf("asked again for %v", r.Shards)
+				t.Errorf("the retry asked for shards %v, want only the missing one", r.Shards)
 			}
 			return responses, nil
 		}
-		d := twoNodes(n1, n2)
+		d := newTwoNodeDispatcher(n1, n2)
 		all := d.Buckets(t.Context(), "a", false)
 		if len(all.Missing) != 0 || len(all.Cut) != 100 || tries != 3 {
-			t.Errorf("%d reports, %v missing, %d tries", len(all.Cut), all.Missing, tries)
+			t.Errorf("got %d reports with %v missing after %d attempts, want all 100 after 3", len(all.Cut), all.Missing, tries)
 		}
 		d.Directory().Close()
 	})
 }
 
-func TestBucketsNamesWhoIsMissing(t *testing.T) {
+func TestReadBucketsListsMissingShards(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n1, n2 := &fakeNode{}, &fakeNode{}
 		n2.buckets = func(BucketsRequest) ([]BucketAnswer, error) { return nil, errors.New("down") }
-		d := twoNodes(n1, n2)
+		d := newTwoNodeDispatcher(n1, n2)
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		defer cancel()
 		all := d.Buckets(ctx, "a", false)
 		if len(all.Cut) != 50 || len(all.Missing) != 50 || all.Missing[0] != 1 {
-			t.Errorf("%d reports, missing %v", len(all.Cut), all.Missing)
+			t.Errorf("got %d reports with %v missing, want 50 with the odd shards missing", len(all.Cut), all.Missing)
 		}
 		if reason, since := d.Directory().Trouble(1); reason != ReasonUnreachable || since.IsZero() {
-			t.Errorf("trouble of a missing shard: %v since %v", reason, since)
+			t.Errorf("the outage of a missing shard is %v since %v, want ReasonUnreachable with a time", reason, since)
 		}
 		d.Directory().Close()
 	})
 }
 
-func TestBucketsSplitsBigQuestions(t *testing.T) {
+func TestReadBucketsSplitsLargeRequests(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var shards []allocator.ShardID
 		for s := range allocator.ShardID(3*MaxBucketsPerRequest - 1) {
@@ -107,9 +108,10 @@ func TestBucketsSplitsBigQuestions(t *testing.T) {
 		}
 		dir := NewDirectory(DirectoryConfig{Shards: len(shards)})
 		var asked atomic.Int64
-		dir.SetMember("n1", &fakeNode{status: leads("n1", 1, shards...), buckets: func(r BucketsRequest) ([]BucketAnswer, error) {
-			if asked.Add(1); len(r.Shards) > MaxBucketsPerRequest {
-				t.Errorf("asked for %d shards at once", len(r.Shards))
+		dir.SetMember("n1", &fakeNode{status: leaderStatus("n1", 1, shards...), buckets: func(r BucketsRequest) ([]BucketAnswer, error) {
+			asked.Add(1)
+			if len(r.Shards) > MaxBucketsPerRequest {
+				t.Errorf("one request has %d shards, want at most %d", len(r.Shards), MaxBucketsPerRequest)
 			}
 			return (&fakeNode{}).Buckets(t.Context(), r)
 		}})
@@ -117,7 +119,7 @@ func TestBucketsSplitsBigQuestions(t *testing.T) {
 		synctest.Wait()
 		all := d.Buckets(t.Context(), "a", false)
 		if len(all.Cut) != len(shards) || len(all.Missing) != 0 || asked.Load() != 3 {
-			t.Errorf("%d reports, %v missing, %d questions", len(all.Cut), all.Missing, asked.Load())
+			t.Errorf("got %d reports with %v missing from %d requests, want all shards from 3", len(all.Cut), all.Missing, asked.Load())
 		}
 		dir.Close()
 	})
@@ -131,18 +133,18 @@ func TestReadsFollowTheLeader(t *testing.T) {
 		n2 := &fakeNode{reservation: func(ReservationRequest) (ReservationAnswer, error) {
 			return ReservationAnswer{Found: true, Reservation: fullReservation}, nil
 		}}
-		d := cluster(t, map[NodeID]*fakeNode{"n1": n1, "n2": n2})
+		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": n1, "n2": n2})
 		r, found, err := d.Reservation(t.Context(), ReservationRequest{ID: allocator.ReservationID{Seq: 99}})
 		if err != nil || !found || r.BuyerID != "buyer" {
-			t.Errorf("got %+v %v %v", r, found, err)
+			t.Errorf("the read returned %+v, %v, %v, want fullReservation from n2", r, found, err)
 		}
 		d.Directory().Close()
 	})
 }
 
-func TestReadsEndWithTheirCaller(t *testing.T) {
+func TestReadsEndWithTheirContext(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		d := cluster(t, map[NodeID]*fakeNode{"n1": {skus: func(SKUsRequest) (SKUsAnswer, error) {
+		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {skus: func(SKUsRequest) (SKUsAnswer, error) {
 			return SKUsAnswer{Reason: ReasonNotReady}, nil
 		}}})
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -151,7 +153,7 @@ func TestReadsEndWithTheirCaller(t *testing.T) {
 		_, err := d.SKUs(ctx, SKUsRequest{})
 		var u *UnavailableError
 		if !errors.As(err, &u) || u.Reason != ReasonNotReady || !u.Since.Equal(began) {
-			t.Errorf("got %v", err)
+			t.Errorf("the read returned %v, want an UnavailableError with ReasonNotReady since %v", err, began)
 		}
 		d.Directory().Close()
 	})

@@ -10,67 +10,66 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// TestEveryAttemptMayWaitInLine: every attempt must have the time that the proposal may
-// wait for units.
-func TestEveryAttemptMayWaitInLine(t *testing.T) {
+// TestEveryAttemptCarriesWaitUntil checks that retries keep the time until which the proposal may wait for units.
+func TestEveryAttemptCarriesWaitUntil(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		until := time.Now().Add(300 * time.Millisecond)
 		var seen []time.Time
 		answer := func(responses ...Response) func(*Proposal) {
-			s := &script{answers: responses}
+			s := &scriptedNode{responses: responses}
 			return func(p *Proposal) {
 				seen = append(seen, p.WaitUntil)
 				s.propose(p)
 			}
 		}
-		d := cluster(t, map[NodeID]*fakeNode{
-			"n1": {status: leads("n1", 1, 0), propose: answer(no(ReasonNotReady), lost, toN2)},
-			"n2": {status: leads("n2", 0), propose: answer(applied)},
+		d := newTestDispatcher(t, map[NodeID]*fakeNode{
+			"n1": {status: leaderStatus("n1", 1, 0), propose: answer(notApplied(ReasonNotReady), leadershipLost, hintToN2)},
+			"n2": {status: leaderStatus("n2", 0), propose: answer(applied)},
 		})
-		got := newCollected(t)
+		got := newResponseCollector(t)
 		p := got.proposal("x", time.Second)
 		p.WaitUntil = until
 		d.Propose(p)
 		got.next()
 		if len(seen) != 4 {
-			t.Fatalf("%d attempts: %v", len(seen), seen)
+			t.Fatalf("got %d attempts (%v), want 4", len(seen), seen)
 		}
 		for i, at := range seen {
 			if !at.Equal(until) {
-				t.Errorf("attempt %d may wait until %v, not %v", i, at, until)
+				t.Errorf("attempt %d may wait until %v, want %v", i, at, until)
 			}
 		}
 	})
 }
 
-// TestWhoWaitsIsToldOverTheWire: the duration is sent, and becomes a time again.
-func TestWhoWaitsIsToldOverTheWire(t *testing.T) {
+// TestWaitUntilIsSentAsDuration checks that WaitUntil survives the conversion to a duration and back.
+func TestWaitUntilIsSentAsDuration(t *testing.T) {
 	got := make(chan time.Time, 1)
-	node := &fakeNode{status: leads("n1", 1, 0), propose: func(p *Proposal) {
+	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
 		got <- p.WaitUntil
 		p.Done(Response{Outcome: Applied})
 	}}
-	c := connected(t, serve(t, node).client(t, "n1"))
-	p := newCollected(t).proposal("x", time.Minute)
+	c := waitConnected(t, startServer(t, node).client(t, "n1"))
+	p := newResponseCollector(t).proposal("x", time.Minute)
 	p.WaitUntil = time.Now().Add(10 * time.Second)
 	c.Propose(p)
 	if at := <-got; at.Sub(p.WaitUntil).Abs() > 5*time.Second {
-		t.Errorf("waits until %v, not %v", at, p.WaitUntil)
+		t.Errorf("WaitUntil arrived as %v, want about %v", at, p.WaitUntil)
 	}
-	again := newCollected(t).proposal("y", time.Minute)
+	again := newResponseCollector(t).proposal("y", time.Minute)
 	again.WaitUntil = time.Now().Add(-time.Second) // already over, as may happen at a second attempt
 	c.Propose(again)
 	if at := <-got; !at.IsZero() {
-		t.Errorf("the wait is over, and the node was told to wait until %v", at)
+		t.Errorf("a WaitUntil in the past arrived as %v, want zero", at)
 	}
 }
 
-// TestDoEndsWithItsContext: after a cancellation the outcome is unknown; at the deadline
-// the proposal's own outcome is better than the context's error.
+// TestDoEndsWithItsContext checks that Do returns Unknown after a cancellation, and the proposal's own outcome at
+// the deadline.
 func TestDoEndsWithItsContext(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		held := make(chan *Proposal, 1)
-		d := cluster(t, map[NodeID]*fakeNode{"n1": {status: leads("n1", 1, 0), propose: func(p *Proposal) { held <- p }}})
+		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) { held <- p }}})
 		do := func(ctx context.Context) chan Response {
 			got := make(chan Response, 1)
 			go func() { got <- d.Do(ctx, 0, []byte("x")) }()
@@ -79,14 +78,14 @@ func TestDoEndsWithItsContext(t *testing.T) {
 		got := do(t.Context())
 		(<-held).Done(applied)
 		if r := <-got; r.Outcome != Applied {
-			t.Errorf("waited: %+v", r)
+			t.Errorf("Do returned %+v, want Applied", r)
 		}
 		ctx, leave := context.WithCancel(t.Context())
 		got = do(ctx)
 		p := <-held
 		leave()
 		if r := <-got; r.Outcome != Unknown {
-			t.Errorf("left: %+v", r)
+			t.Errorf("after a cancellation, Do returned %+v, want Unknown", r)
 		}
 		p.Done(applied)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -94,28 +93,28 @@ func TestDoEndsWithItsContext(t *testing.T) {
 		got = do(ctx)
 		<-held
 		if r := <-got; r.Outcome != Unknown || r.Reason != ReasonDeadline {
-			t.Errorf("deadline: %+v", r)
+			t.Errorf("at the deadline, Do returned %+v, want Unknown with ReasonDeadline", r)
 		}
 	})
 }
 
-// TestNoAttemptAfterWhoAskedHasLeft: the current attempt must be the last one. The client
-// may already know the outcome, or that nothing was done, by another request.
-func TestNoAttemptAfterWhoAskedHasLeft(t *testing.T) {
+// TestAbandonedProposalIsNotRetried checks that the current attempt is the last one. Through another request, the
+// client may already have learned the outcome, or that nothing was applied.
+func TestAbandonedProposalIsNotRetried(t *testing.T) {
 	for _, c := range []struct {
 		first    Response
 		unkeyed  bool // the client can't retry
 		attempts int
 	}{
-		{first: no(ReasonNotReady), attempts: 1},
-		{first: no(ReasonNotReady), unkeyed: true, attempts: 1},
-		{first: lost, attempts: 1},
-		{first: lost, unkeyed: true, attempts: 2}, // the reservation is found, to be canceled
+		{first: notApplied(ReasonNotReady), attempts: 1},
+		{first: notApplied(ReasonNotReady), unkeyed: true, attempts: 1},
+		{first: leadershipLost, attempts: 1},
+		{first: leadershipLost, unkeyed: true, attempts: 2}, // the reservation is found, to be canceled
 	} {
 		t.Run(fmt.Sprintf("%v unkeyed %v", c.first.Outcome, c.unkeyed), func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
 				held := make(chan *Proposal, 2)
-				d := cluster(t, map[NodeID]*fakeNode{"n1": {status: leads("n1", 1, 0), propose: func(p *Proposal) { held <- p }}})
+				d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) { held <- p }}})
 				var left atomic.Bool
 				late := make(chan Response, 1)
 				d.Propose(&Proposal{
@@ -132,24 +131,24 @@ func TestNoAttemptAfterWhoAskedHasLeft(t *testing.T) {
 						p.Done(applied)
 					case r := <-late:
 						if c.attempts == 1 && r.Outcome != c.first.Outcome {
-							t.Errorf("ended as %v", r.Outcome)
+							t.Errorf("the proposal ended as %v, want %v", r.Outcome, c.first.Outcome)
 						}
 					case <-time.After(2 * time.Minute):
 					}
 				}
 				if attempts != c.attempts {
-					t.Errorf("%d attempts, want %d", attempts, c.attempts)
+					t.Errorf("got %d attempts, want %d", attempts, c.attempts)
 				}
 			})
 		})
 	}
 }
 
-// TestFinalProposalsAreNotHeldUp: proposals that bring units must be accepted while all
-// others wait for units.
-func TestFinalProposalsAreNotHeldUp(t *testing.T) {
+// TestNoPullProposalsBypassTheLimit checks that a proposal that brings units is accepted while all others wait for
+// units.
+func TestNoPullProposalsBypassTheLimit(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		node := &fakeNode{status: leads("n1", 1, 0), propose: func(p *Proposal) {
+		node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
 			if p.Final {
 				p.Done(applied)
 			}
@@ -159,18 +158,18 @@ func TestFinalProposalsAreNotHeldUp(t *testing.T) {
 		dir.SetMember("n1", node)
 		dir.Learn(0, "n1")
 		d := NewDispatcher(DispatcherConfig{Directory: dir, MaxUnderWay: 2})
-		got := newCollected(t)
+		got := newResponseCollector(t)
 		d.Propose(got.proposal("waits 1", time.Minute))
 		d.Propose(got.proposal("waits 2", time.Minute))
 		d.Propose(got.proposal("one too many", time.Minute))
 		if r := got.next(); r.Reason != ReasonOverloaded {
-			t.Errorf("over the bound: %+v", r)
+			t.Errorf("a proposal over the limit got %+v, want ReasonOverloaded", r)
 		}
 		p := got.proposal("units", time.Minute)
 		p.Final = true
 		d.Propose(p)
 		if r := got.next(); r.Outcome != Applied {
-			t.Errorf("final: %+v", r)
+			t.Errorf("the NoPull proposal got %+v, want Applied", r)
 		}
 		d.Close()
 	})
