@@ -15,8 +15,8 @@ import (
 )
 
 var (
-	selector = regexp.MustCompile(`\b(stockade_\w+)(?:\{([^}]*)\})?`)
-	matcher  = regexp.MustCompile(`(\w+)(=~|!=|=)"([^"]*)"`)
+	seriesSelector = regexp.MustCompile(`\b(stockade_\w+)(?:\{([^}]*)\})?`)
+	labelMatcher   = regexp.MustCompile(`(\w+)(=~|!=|=)"([^"]*)"`)
 )
 
 // checkAlerts: each selector of an alert finds a series in a cluster where
@@ -25,7 +25,7 @@ var (
 func checkAlerts(t *testing.T, nodes []*server.Service) {
 	t.Helper()
 	for _, r := range alertrules.Load(t) {
-		for _, s := range selector.FindAllStringSubmatch(r.Expr, -1) {
+		for _, s := range seriesSelector.FindAllStringSubmatch(r.Expr, -1) {
 			if strings.HasPrefix(s[1], "stockade_sink_") {
 				continue // of stockade events: the table of metrics has it
 			}
@@ -33,7 +33,7 @@ func checkAlerts(t *testing.T, nodes []*server.Service) {
 				for _, p := range nodes {
 					page := apitest.MustCall(t, http.StatusOK, http.MethodGet, p.Addresses.Ops, "/metrics", "", nil)
 					for line := range strings.Lines(string(page.Body)) {
-						if selects(s[1], s[2], line) {
+						if matchesSeries(s[1], s[2], line) {
 							return nil
 						}
 					}
@@ -44,14 +44,14 @@ func checkAlerts(t *testing.T, nodes []*server.Service) {
 	}
 }
 
-// selects reports whether a line of /metrics is a series with this name that fits
+// matchesSeries reports whether a line of /metrics is a series with this name that fits
 // the label matchers.
-func selects(name, matchers, line string) bool {
+func matchesSeries(name, matchers, line string) bool {
 	labels, ok := strings.CutPrefix(line, name)
 	if !ok || labels[0] != '{' && labels[0] != ' ' {
 		return false
 	}
-	for _, m := range matcher.FindAllStringSubmatch(matchers, -1) {
+	for _, m := range labelMatcher.FindAllStringSubmatch(matchers, -1) {
 		value := ""
 		if found := regexp.MustCompile(`[{,]` + m[1] + `="([^"]*)"`).FindStringSubmatch(labels); found != nil {
 			value = found[1]

@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	// progressEvery is how often a terminal shows how far it is.
-	progressEvery = 200 * time.Millisecond
-	// minEvery keeps a schedule from being one backup after the other.
-	minEvery = time.Second
+	// progressInterval is how often a terminal shows how far it is.
+	progressInterval = 200 * time.Millisecond
+	// minBackupInterval keeps a schedule from being one backup after the other.
+	minBackupInterval = time.Second
 )
 
 func newBackupCommand() *cobra.Command {
@@ -61,54 +61,54 @@ as you protect the data directories.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: b.run,
 	}
-	cmd.Flags().StringVar(&b.to, "to", ".", "`PLACE` to write the backup to: a file, a directory, or - for standard output")
-	cmd.Flags().Var((*settings.Span)(&b.every), "every", "take a backup at this `INTERVAL`, such as 5m")
-	cmd.Flags().IntVar(&b.keep, "keep", 0, "`NUMBER` of backups to keep in the directory (default: all)")
+	cmd.Flags().StringVar(&b.destination, "to", ".", "`PLACE` to write the backup to: a file, a directory, or - for standard output")
+	cmd.Flags().Var((*settings.Span)(&b.interval), "every", "take a backup at this `INTERVAL`, such as 5m")
+	cmd.Flags().IntVar(&b.keepCount, "keep", 0, "`NUMBER` of backups to keep in the directory (default: all)")
 	cmd.Flags().Bool("json", false, "print the result as JSON")
-	destructiveFlags(cmd, "keep")
+	markFlagsDestructive(cmd, "keep")
 	settings.AddFlags(cmd, settings.ForCommands)
 	_ = cmd.RegisterFlagCompletionFunc("to", completeFiles)
-	cmd.AddCommand(newVerifyCommand())
+	cmd.AddCommand(newBackupVerifyCommand())
 	return cmd
 }
 
 // backupCommand saves backups.
 type backupCommand struct {
-	to    string
-	every time.Duration
-	keep  int
-	dir   bool // to is a directory
+	destination      string
+	interval         time.Duration
+	keepCount        int
+	destinationIsDir bool // to is a directory
 }
 
 func (b *backupCommand) run(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		if cmd.Flags().Changed("to") {
-			return usagef(cmd, "two destinations given (%s and --to %s): pass only one", args[0], b.to)
+			return usageErrorf(cmd, "two destinations given (%s and --to %s): pass only one", args[0], b.destination)
 		}
-		b.to = args[0]
+		b.destination = args[0]
 	}
-	info, err := os.Stat(b.to)
-	b.dir = err == nil && info.IsDir()
+	info, err := os.Stat(b.destination)
+	b.destinationIsDir = err == nil && info.IsDir()
 	switch {
-	case b.every != 0 && b.every < minEvery:
-		return usagef(cmd, "--every %v is too short: the minimum is %v", b.every, minEvery)
-	case b.keep < 0:
-		return usagef(cmd, "invalid value %d for --keep: must be a positive number", b.keep)
-	case !b.dir && (b.every != 0 || b.keep != 0):
-		return usagef(cmd, "--every and --keep require an existing directory as the destination, and %s is not one", b.to)
-	case b.to == "-" && wantsJSON(cmd):
-		return usagef(cmd, "--json cannot be used when the backup is written to standard output")
+	case b.interval != 0 && b.interval < minBackupInterval:
+		return usageErrorf(cmd, "--every %v is too short: the minimum is %v", b.interval, minBackupInterval)
+	case b.keepCount < 0:
+		return usageErrorf(cmd, "invalid value %d for --keep: must be a positive number", b.keepCount)
+	case !b.destinationIsDir && (b.interval != 0 || b.keepCount != 0):
+		return usageErrorf(cmd, "--every and --keep require an existing directory as the destination, and %s is not one", b.destination)
+	case b.destination == "-" && wantsJSON(cmd):
+		return usageErrorf(cmd, "--json cannot be used when the backup is written to standard output")
 	}
-	if b.every == 0 {
-		return b.saveOnce(cmd)
+	if b.interval == 0 {
+		return b.saveAndPrune(cmd)
 	}
-	if _, err := clientFor(cmd); err != nil { // it would fail each time
+	if _, err := newAdminClient(cmd); err != nil { // it would fail each time
 		return err
 	}
-	tick := time.NewTicker(b.every)
+	tick := time.NewTicker(b.interval)
 	defer tick.Stop()
 	for {
-		if err := b.saveOnce(cmd); err != nil && cmd.Context().Err() == nil {
+		if err := b.saveAndPrune(cmd); err != nil && cmd.Context().Err() == nil {
 			fmt.Fprintf(cmd.ErrOrStderr(), "stockade: backup failed at %s: %v\n", time.Now().Format(time.RFC3339), err)
 		}
 		select {
@@ -119,80 +119,80 @@ func (b *backupCommand) run(cmd *cobra.Command, args []string) error {
 	}
 }
 
-// saved says where a backup is.
-type saved struct {
+// savedBackup says where a backup is.
+type savedBackup struct {
 	File      string `json:"file"`
 	Bytes     int64  `json:"bytes"`
 	ClusterID string `json:"cluster_id"`
 }
 
-// saveOnce takes a backup from the first node that gives all of it, and removes old ones.
-func (b *backupCommand) saveOnce(cmd *cobra.Command) error {
-	client, err := clientFor(cmd) // each time: its token and certificate may have been renewed
+// saveAndPrune takes a backup from the first node that gives all of it, and removes old ones.
+func (b *backupCommand) saveAndPrune(cmd *cobra.Command) error {
+	client, err := newAdminClient(cmd) // each time: its token and certificate may have been renewed
 	if err != nil {
 		return err
 	}
-	done, err := b.saveFromAny(cmd, client.Each())
-	if err != nil || b.to == "-" {
+	backup, err := b.saveFromAnyNode(cmd, client.Each())
+	if err != nil || b.destination == "-" {
 		return err
 	}
-	if err := output(cmd, done, func(w io.Writer, s saved) { fmt.Fprintf(w, "Saved %s to %s\n", size(s.Bytes), s.File) }); err != nil {
+	if err := printDocument(cmd, backup, func(w io.Writer, s savedBackup) { fmt.Fprintf(w, "Saved %s to %s\n", formatBytes(s.Bytes), s.File) }); err != nil {
 		return err
 	}
-	if b.keep == 0 {
+	if b.keepCount == 0 {
 		return nil
 	}
-	if err := removeOldBackups(done.File, done.ClusterID, b.keep); err != nil {
+	if err := removeOldBackups(backup.File, backup.ClusterID, b.keepCount); err != nil {
 		return fmt.Errorf("the backup was saved, but older backups could not be deleted: %w", err)
 	}
 	return nil
 }
 
-func (b *backupCommand) saveFromAny(cmd *cobra.Command, nodes []*admin.Client) (saved, error) {
-	var failed error
+func (b *backupCommand) saveFromAnyNode(cmd *cobra.Command, nodes []*admin.Client) (savedBackup, error) {
+	var allErrs error
 	for _, node := range nodes {
-		done, err := b.save(cmd, node)
-		var other *nodeError
-		if !errors.As(err, &other) || cmd.Context().Err() != nil {
-			return done, err
+		backup, err := b.saveFromNode(cmd, node)
+		var nodeErr *downloadError
+		if !errors.As(err, &nodeErr) || cmd.Context().Err() != nil {
+			return backup, err
 		}
-		err = translate(cmd, "", other.reason)
+		err = translateError(cmd, "", nodeErr.cause)
 		switch {
-		case failed == nil:
-			failed = err
-		case failed.Error() != err.Error(): // all may miss the same shard
-			failed = fmt.Errorf("%w; %w", failed, err) // in one line
+		case allErrs == nil:
+			allErrs = err
+		case allErrs.Error() != err.Error(): // all may miss the same shard
+			allErrs = fmt.Errorf("%w; %w", allErrs, err) // in one line
 		}
 	}
-	return saved{}, failed
+	return savedBackup{}, allErrs
 }
 
-// save takes one backup from a node. A *nodeError says that another one may do better.
-func (b *backupCommand) save(cmd *cobra.Command, node *admin.Client) (saved, error) {
-	sent, err := askForBackup(cmd.Context(), node)
+// saveFromNode takes one backup from a node. A *downloadError says that another one may do better.
+func (b *backupCommand) saveFromNode(cmd *cobra.Command, node *admin.Client) (savedBackup, error) {
+	download, err := startBackupDownload(cmd.Context(), node)
 	if err != nil {
-		return saved{}, err
+		return savedBackup{}, err
 	}
-	defer sent.close()
-	shown := newProgress(cmd, sent)
-	defer shown.clear()
-	if b.to == "-" {
-		if _, err := io.Copy(cmd.OutOrStdout(), shown); err != nil { // no other node can go on in the middle
-			return saved{}, fmt.Errorf("the backup is incomplete and cannot be restored: %w", err)
+	defer download.close()
+	progressBar := newProgressReader(cmd, download)
+	defer progressBar.clear()
+	if b.destination == "-" {
+		if _, err := io.Copy(cmd.OutOrStdout(), progressBar); err != nil { // no other node can go on in the middle
+			return savedBackup{}, fmt.Errorf("the backup is incomplete and cannot be restored: %w", err)
 		}
-		return saved{}, nil
+		return savedBackup{}, nil
 	}
-	path := b.to
-	if b.dir {
-		path = filepath.Join(b.to, backupName(time.Now(), sent.clusterID))
+	path := b.destination
+	if b.destinationIsDir {
+		path = filepath.Join(b.destination, backupFileName(time.Now(), download.clusterID))
 	}
-	if err := saveFile(path, shown, nil); err != nil {
-		return saved{}, cmp.Or(sent.failed, fmt.Errorf("the backup was not saved: %w", err))
+	if err := saveFileAtomically(path, progressBar, nil); err != nil {
+		return savedBackup{}, cmp.Or(download.readErr, fmt.Errorf("the backup was not saved: %w", err))
 	}
-	return saved{path, shown.n, sent.clusterID}, nil
+	return savedBackup{path, progressBar.bytesRead, download.clusterID}, nil
 }
 
-func newVerifyCommand() *cobra.Command {
+func newBackupVerifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify FILE|DIR",
 		Short: "Verify a backup offline",
@@ -208,14 +208,14 @@ can run the command as a scheduled check.`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if info, err := os.Stat(args[0]); err != nil || !info.IsDir() {
-				return verify(cmd, args[0], args[0])
+				return verifyBackup(cmd, args[0], args[0])
 			}
 			newest, err := newestBackups(args[0])
 			if err != nil {
 				return err
 			}
 			for _, name := range newest {
-				if err := verify(cmd, name, name); err != nil {
+				if err := verifyBackup(cmd, name, name); err != nil {
 					return err
 				}
 			}
@@ -227,44 +227,44 @@ can run the command as a scheduled check.`,
 	return cmd
 }
 
-// verify reads a backup to its end, and shows what is in it. name is what the file is called, or will be.
-func verify(cmd *cobra.Command, path, name string) error {
+// verifyBackup reads a backup to its end, and shows what is in it. name is what the file is called, or will be.
+func verifyBackup(cmd *cobra.Command, path, displayName string) error {
 	file, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = file.Close() }()
-	shown := newProgress(cmd, file)
-	defer shown.clear()
-	h, all, err := raftfsm.VerifyBackup(shown, nil)
+	progressBar := newProgressReader(cmd, file)
+	defer progressBar.clear()
+	header, totals, err := raftfsm.VerifyBackup(progressBar, nil)
 	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
+		return fmt.Errorf("%s: %w", displayName, err)
 	}
-	shown.clear()
-	return output(cmd, verified{name, inspect.BackupOf(&h, all)}, func(w io.Writer, v verified) {
+	progressBar.clear()
+	return printDocument(cmd, verifiedBackup{displayName, inspect.BackupOf(&header, totals)}, func(w io.Writer, v verifiedBackup) {
 		fmt.Fprintf(w, "file\t%s\n", v.File)
 		showBackup(w, v.Backup)
 	})
 }
 
-// verified is a backup that can be restored.
-type verified struct {
+// verifiedBackup is a backup that can be restored.
+type verifiedBackup struct {
 	File string `json:"file"`
 	*inspect.Backup
 }
 
 // showBackup prints what a backup says of itself.
-func showBackup(w io.Writer, c *inspect.Backup) {
+func showBackup(w io.Writer, backup *inspect.Backup) {
 	fmt.Fprintf(w, "status\tintact and balanced\n")
-	fmt.Fprintf(w, "taken at\t%s\n", c.TakenAt.Format(time.RFC3339))
-	fmt.Fprintf(w, "cluster\t%s, version %s\n", c.ClusterID, c.Version)
-	fmt.Fprintf(w, "SKUs\t%d, with %d units\n", c.SKUs, c.Units)
-	fmt.Fprintf(w, "open reservations\t%d\n", c.Reservations)
-	fmt.Fprintf(w, "restore requires\t--shards %d --retention %s\n", c.Shards, c.Retention)
+	fmt.Fprintf(w, "taken at\t%s\n", backup.TakenAt.Format(time.RFC3339))
+	fmt.Fprintf(w, "cluster\t%s, version %s\n", backup.ClusterID, backup.Version)
+	fmt.Fprintf(w, "SKUs\t%d, with %d units\n", backup.SKUs, backup.Units)
+	fmt.Fprintf(w, "open reservations\t%d\n", backup.Reservations)
+	fmt.Fprintf(w, "restore requires\t--shards %d --retention %s\n", backup.Shards, backup.Retention)
 }
 
 func newRestoreCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:     "restore FILE",
 		Short:   "Restore a backup into a new cluster",
 		GroupID: "use",
@@ -296,56 +296,56 @@ successfully.`,
 			return err
 		}
 		defer func() { _ = file.Close() }()
-		client, err := clientFor(cmd)
+		client, err := newAdminClient(cmd)
 		if err != nil {
 			return err
 		}
-		shown := newProgress(cmd, file)
-		defer shown.clear()
-		body, err := client.Do(cmd.Context(), admin.Request{Method: http.MethodPost, Path: "/v1/cluster/restore", Body: shown})
+		progressBar := newProgressReader(cmd, file)
+		defer progressBar.clear()
+		body, err := client.Do(cmd.Context(), admin.Request{Method: http.MethodPost, Path: "/v1/cluster/restore", Body: progressBar})
 		if err != nil {
-			return translate(cmd, "", err)
+			return translateError(cmd, "", err)
 		}
-		shown.clear()
-		return printAnswer(cmd, body, func(w io.Writer, r *api.Restored) {
+		progressBar.clear()
+		return printResponse(cmd, body, func(w io.Writer, r *api.Restored) {
 			showRestored(w, r)
 			showSalesAfterRestore(cmd, w, r)
 		})
 	}
-	return destructive(cmd)
+	return markDestructive(cmd)
 }
 
 func showRestored(w io.Writer, r *api.Restored) {
 	fmt.Fprintf(w, "Restored %s with %s and %s.\nMISSING: all changes since %s.\n"+
 		"Backups do not contain API tokens. Create them again with \"stockade token create\", including the token for Prometheus.\n"+
 		"Update the Prometheus targets with the addresses of the new nodes.\n",
-		plural(r.SKUs, "SKU"), plural(r.OnHand, "unit"), plural(r.Reservations, "open reservation"), r.TakenAt)
+		formatCount(r.SKUs, "SKU"), formatCount(r.OnHand, "unit"), formatCount(r.Reservations, "open reservation"), r.TakenAt)
 }
 
 // showSalesAfterRestore reports whether the restored cluster is selling. The response to a restore does not say whether
 // all sales are stopped, so this takes another request.
 func showSalesAfterRestore(cmd *cobra.Command, w io.Writer, r *api.Restored) {
-	cluster, err := answerTo[api.Cluster](cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
+	cluster, err := fetchJSON[api.Cluster](cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
 	switch {
 	case err != nil: // the restore itself has succeeded
 		fmt.Fprintln(w, "To check whether sales are running, run: stockade cluster status")
 	case cluster.SalesStopped != nil:
-		showSales(w, cluster.SalesStopped)
+		showSalesState(w, cluster.SalesStopped)
 	default:
 		fmt.Fprintf(w, "Sales resumed at %s.\n", r.RestoredAt)
 	}
 }
 
-// progress shows on a terminal how much was read.
-type progress struct {
+// progressReader shows on a terminal how much was read.
+type progressReader struct {
 	io.Reader
-	terminal io.Writer // nil: there is none
-	n        int64
-	next     time.Time
+	terminal   io.Writer // nil: there is none
+	bytesRead  int64
+	nextUpdate time.Time
 }
 
-func newProgress(cmd *cobra.Command, r io.Reader) *progress {
-	p := &progress{Reader: r}
+func newProgressReader(cmd *cobra.Command, r io.Reader) *progressReader {
+	p := &progressReader{Reader: r}
 	if isTerminal(cmd.ErrOrStderr()) {
 		p.terminal = cmd.ErrOrStderr()
 	}
@@ -353,26 +353,26 @@ func newProgress(cmd *cobra.Command, r io.Reader) *progress {
 }
 
 // Read implements io.Reader.
-func (p *progress) Read(b []byte) (int, error) {
+func (p *progressReader) Read(b []byte) (int, error) {
 	n, err := p.Reader.Read(b)
-	p.n += int64(n)
-	if now := time.Now(); p.terminal != nil && now.After(p.next) {
-		p.next = now.Add(progressEvery)
-		fmt.Fprintf(p.terminal, "\r\x1b[K%s", size(p.n))
+	p.bytesRead += int64(n)
+	if now := time.Now(); p.terminal != nil && now.After(p.nextUpdate) {
+		p.nextUpdate = now.Add(progressInterval)
+		fmt.Fprintf(p.terminal, "\r\x1b[K%s", formatBytes(p.bytesRead))
 	}
 	return n, err
 }
 
 // clear removes what was shown.
-func (p *progress) clear() {
+func (p *progressReader) clear() {
 	if p.terminal != nil {
 		fmt.Fprint(p.terminal, "\r\x1b[K")
 		p.terminal = nil
 	}
 }
 
-// size writes a number of bytes for people.
-func size(n int64) string {
+// formatBytes writes a number of bytes for people.
+func formatBytes(n int64) string {
 	switch {
 	case n < 1e6:
 		return fmt.Sprintf("%.1f kB", float64(n)/1e3)

@@ -23,8 +23,8 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// backupBytes is a backup of a cluster that has nothing but its id.
-func backupBytes(t *testing.T, clusterID string) []byte {
+// emptyBackup is a backup of a cluster that has nothing but its id.
+func emptyBackup(t *testing.T, clusterID string) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	one := []uint64{0}
@@ -41,13 +41,13 @@ func backupBytes(t *testing.T, clusterID string) []byte {
 	return b.Bytes()
 }
 
-// servingBackup is a node that answers with body, and then breaks the connection if it is cut.
-func servingBackup(t *testing.T, body []byte, cut bool) string {
+// serveBackup is a node that answers with body, and then breaks the connection if it is cut.
+func serveBackup(t *testing.T, body []byte, abort bool) string {
 	t.Helper()
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write(body)
 		_ = http.NewResponseController(w).Flush()
-		if cut {
+		if abort {
 			panic(http.ErrAbortHandler)
 		}
 	}))
@@ -57,25 +57,25 @@ func servingBackup(t *testing.T, body []byte, cut bool) string {
 
 // --keep counts the backups that "stockade backup" has made of this cluster, and removes nothing else, least
 // of all what it has just saved.
-func TestBackupKeepsWhatOthersSaved(t *testing.T) {
+func TestBackupKeepDeletesOnlyOwnBackups(t *testing.T) {
 	const mine, other = "0123456789abcdef", "fedcba9876543210"
 	dir := t.TempDir()
 	for name, content := range map[string][]byte{
 		"stockade-before-upgrade.backup":            nil, // sorts behind all times
 		"stockade-20200101T000000Z.backup":          nil, // of whom, nobody knows
-		"stockade-20200102T000000Z.backup":          backupBytes(t, other),
-		"stockade-20200103T000000Z-fedcba98.backup": backupBytes(t, other),
-		"stockade-mine.backup":                      backupBytes(t, mine),
-		"stockade-20200104T000000Z.backup":          backupBytes(t, mine), // as released versions name it
-		"stockade-20200105T000000Z-01234567.backup": backupBytes(t, mine),
-		"stockade-29990101T000000Z-01234567.backup": backupBytes(t, mine), // the clock was wrong
+		"stockade-20200102T000000Z.backup":          emptyBackup(t, other),
+		"stockade-20200103T000000Z-fedcba98.backup": emptyBackup(t, other),
+		"stockade-mine.backup":                      emptyBackup(t, mine),
+		"stockade-20200104T000000Z.backup":          emptyBackup(t, mine), // as released versions name it
+		"stockade-20200105T000000Z-01234567.backup": emptyBackup(t, mine),
+		"stockade-29990101T000000Z-01234567.backup": emptyBackup(t, mine), // the clock was wrong
 		"stockade-unfinished-1.part":                nil,                  // its process was killed
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	r := runArgs(t, "backup", "--to", dir, "--keep", "2", "--ops-url", servingBackup(t, backupBytes(t, mine), false))
+	r := runCLI(t, "backup", "--to", dir, "--keep", "2", "--ops-url", serveBackup(t, emptyBackup(t, mine), false))
 	r.Expect(t, exitOK)
 	name := regexp.MustCompile(`/(stockade-\d{8}T\d{6}Z-01234567\.backup)\n$`).FindStringSubmatch(r.Stdout)
 	if name == nil {
@@ -85,13 +85,13 @@ func TestBackupKeepsWhatOthersSaved(t *testing.T) {
 		"stockade-20200101T000000Z.backup", "stockade-20200102T000000Z.backup", "stockade-20200103T000000Z-fedcba98.backup",
 		name[1], "stockade-29990101T000000Z-01234567.backup", "stockade-before-upgrade.backup", "stockade-mine.backup",
 	}
-	if left := filesIn(t, dir); !slices.Equal(left, want) {
+	if left := fileNamesIn(t, dir); !slices.Equal(left, want) {
 		t.Errorf("there are %q, and not %q", left, want)
 	}
 }
 
 // A schedule runs for longer than a token or a certificate is valid: their files are read each time.
-func TestBackupsWithANewToken(t *testing.T) {
+func TestScheduledBackupRereadsToken(t *testing.T) {
 	token := testfile.Write(t, "token", "first")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -113,15 +113,15 @@ func TestBackupsWithANewToken(t *testing.T) {
 	}
 }
 
-// TestSavedFileTakesNoOtherPlace: who saves to /dev/stdout must not have a file there afterwards. A link stays one.
-func TestSavedFileTakesNoOtherPlace(t *testing.T) {
+// TestSaveFileKeepsDevicesAndSymlinks: who saves to /dev/stdout must not have a file there afterwards. A link stays one.
+func TestSaveFileKeepsDevicesAndSymlinks(t *testing.T) {
 	dir, file := t.TempDir(), testfile.Write(t, "file", "old")
 	for name, to := range map[string]string{"device": os.DevNull, "link": file} {
 		link := filepath.Join(dir, name)
 		if err := os.Symlink(to, link); err != nil {
 			t.Fatal(err)
 		}
-		if err := saveFile(link, strings.NewReader("new"), nil); (err == nil) != (to == file) {
+		if err := saveFileAtomically(link, strings.NewReader("new"), nil); (err == nil) != (to == file) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if info, err := os.Lstat(link); err != nil || info.Mode().IsRegular() {
@@ -133,11 +133,11 @@ func TestSavedFileTakesNoOtherPlace(t *testing.T) {
 	}
 }
 
-// TestSavedFileIsCheckedFirst: what does not pass takes no other file's place, and leaves nothing.
-func TestSavedFileIsCheckedFirst(t *testing.T) {
+// TestSaveFileChecksBeforeReplacing: what does not pass takes no other file's place, and leaves nothing.
+func TestSaveFileChecksBeforeReplacing(t *testing.T) {
 	file := testfile.Write(t, "file", "old")
 	wrong := errors.New("wrong")
-	err := saveFile(file, strings.NewReader("new"), func(saved string) error {
+	err := saveFileAtomically(file, strings.NewReader("new"), func(saved string) error {
 		if got := testfile.Read(t, saved); got != "new" {
 			t.Errorf("%q is checked", got)
 		}
@@ -148,7 +148,7 @@ func TestSavedFileIsCheckedFirst(t *testing.T) {
 	}
 }
 
-func filesIn(t *testing.T, dir string) (names []string) {
+func fileNamesIn(t *testing.T, dir string) (names []string) {
 	t.Helper()
 	files, err := os.ReadDir(dir)
 	if err != nil {
@@ -162,32 +162,32 @@ func filesIn(t *testing.T, dir string) (names []string) {
 
 // The next node is asked when one is down, fails in the middle, or is none. What is no whole backup leaves no file.
 func TestBackupFromAnyNode(t *testing.T) {
-	whole := backupBytes(t, "0123456789abcdef")
-	down, half, page := "http://127.0.0.1:1", servingBackup(t, whole[:len(whole)-1], true), servingBackup(t, []byte("not a backup"), false)
+	whole := emptyBackup(t, "0123456789abcdef")
+	down, half, page := "http://127.0.0.1:1", serveBackup(t, whole[:len(whole)-1], true), serveBackup(t, []byte("not a backup"), false)
 	file := filepath.Join(t.TempDir(), "a.backup")
 	bad := strings.Join([]string{down, half, page}, ",")
-	r := runArgs(t, "backup", "--to", file, "--ops-url", bad)
+	r := runCLI(t, "backup", "--to", file, "--ops-url", bad)
 	r.Expect(t, exitError, "cannot reach the admin API at "+down, half+" sent an incomplete backup", page+" did not respond with a backup")
-	if left := filesIn(t, filepath.Dir(file)); len(left) > 0 {
+	if left := fileNamesIn(t, filepath.Dir(file)); len(left) > 0 {
 		t.Errorf("there are %q", left)
 	}
-	r = runArgs(t, "backup", "--to", file, "--json", "--ops-url", bad+","+servingBackup(t, whole, false))
+	r = runCLI(t, "backup", "--to", file, "--json", "--ops-url", bad+","+serveBackup(t, whole, false))
 	r.Expect(t, exitOK)
 	if !strings.Contains(r.Stdout, `"cluster_id":"0123456789abcdef"`) || testfile.Read(t, file) != string(whole) {
 		t.Errorf("it says %s", r.Stdout)
 	}
-	runArgs(t, "backup", "--to", "-", "--ops-url", half+","+servingBackup(t, whole, false)).Expect(t, exitError, "incomplete and cannot be restored")
+	runCLI(t, "backup", "--to", "-", "--ops-url", half+","+serveBackup(t, whole, false)).Expect(t, exitError, "incomplete and cannot be restored")
 }
 
 // A backup is taken on the command line, checked, and restored into a new cluster of another size.
 // There a request that was done before it was taken is answered as it was.
-func TestBackupOnTheCommandLine(t *testing.T) {
+func TestBackupAndRestoreCommands(t *testing.T) {
 	dev := func(more ...string) addresses {
-		return startArgs(t, clitest.OnFreePorts(append([]string{"dev", "--seed", "none"}, more...)...)...).addrs
+		return startCLI(t, clitest.OnFreePorts(append([]string{"dev", "--seed", "none"}, more...)...)...).addrs
 	}
-	says := func(want string, args ...string) {
+	wantOutput := func(want string, args ...string) {
 		t.Helper()
-		r := runArgs(t, args...)
+		r := runCLI(t, args...)
 		r.Expect(t, exitOK)
 		if !strings.Contains(r.Stdout, want) {
 			t.Errorf("%v prints no %q: %s", args, want, r.Stdout)
@@ -200,11 +200,11 @@ func TestBackupOnTheCommandLine(t *testing.T) {
 	}
 	old := dev("--nodes", "1", "--in-use", "2")
 	t.Setenv("STOCKADE_OPS_URL", "http://"+old.Ops)
-	says("available          10\n", "sku", "put", "shirt", "--on-hand", "10")
-	held := apitest.ReserveOne(t, old.HTTP, "shirt", "order-1")
-	says("to "+file+"\n", "backup", file)
-	says("open reservations  1\n", "backup", "verify", file)
-	contents := inspected(t, exitOK, file, "--skus")
+	wantOutput("available          10\n", "sku", "put", "shirt", "--on-hand", "10")
+	reservation := apitest.ReserveOne(t, old.HTTP, "shirt", "order-1")
+	wantOutput("to "+file+"\n", "backup", file)
+	wantOutput("open reservations  1\n", "backup", "verify", file)
+	contents := runInspect(t, exitOK, file, "--skus")
 	if contents.Backup == nil || contents.Backup.Reservations != 1 || len(contents.SKUs) != 1 {
 		t.Fatalf("expected a backup with one reservation and one SKU, got %+v", contents)
 	}
@@ -213,18 +213,18 @@ func TestBackupOnTheCommandLine(t *testing.T) {
 		t.Errorf("expected 9 units available or in transit and 1 reserved, got %+v", shirt)
 	}
 	for range 2 {
-		says("to "+many, "backup", "--to", many, "--keep", "1")
+		wantOutput("to "+many, "backup", "--to", many, "--keep", "1")
 	}
 	if kept, err := os.ReadDir(many); err != nil || len(kept) != 1 {
 		t.Errorf("kept %v: %v", kept, err)
 	}
-	says("open reservations  1\n", "backup", "verify", many)
-	runArgs(t, "backup", "verify", t.TempDir()).Expect(t, exitError, "no backup found in ")
-	runArgs(t, "backup", "--to", file, "--keep", "1").Expect(t, exitUsage, "an existing directory")
-	runArgs(t, "restore", file).Expect(t, exitError, "into a new, empty cluster. (stockade explain cluster-in-use")
+	wantOutput("open reservations  1\n", "backup", "verify", many)
+	runCLI(t, "backup", "verify", t.TempDir()).Expect(t, exitError, "no backup found in ")
+	runCLI(t, "backup", "--to", file, "--keep", "1").Expect(t, exitUsage, "an existing directory")
+	runCLI(t, "restore", file).Expect(t, exitError, "into a new, empty cluster. (stockade explain cluster-in-use")
 
 	t.Setenv("STOCKADE_OPS_URL", "http://"+dev("--nodes", "1", "--shards", "1").Ops)
-	runArgs(t, "restore", file).Expect(t, exitError, "--shards 2 --retention 15m0s")
+	runCLI(t, "restore", file).Expect(t, exitError, "--shards 2 --retention 15m0s")
 	whole, err := os.ReadFile(file)
 	if err == nil {
 		err = os.WriteFile(file+".cut", whole[:len(whole)-1], 0o600)
@@ -232,43 +232,43 @@ func TestBackupOnTheCommandLine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runArgs(t, "restore", file+".cut").Expect(t, exitError, "corrupt")
-	runArgs(t, "backup", "verify", file+".cut").Expect(t, exitError, "corrupt")
-	if x := inspected(t, exitError, file+".cut"); len(x.Damage) != 1 || !strings.Contains(x.Damage[0], "Use another copy") {
+	runCLI(t, "restore", file+".cut").Expect(t, exitError, "corrupt")
+	runCLI(t, "backup", "verify", file+".cut").Expect(t, exitError, "corrupt")
+	if x := runInspect(t, exitError, file+".cut"); len(x.Damage) != 1 || !strings.Contains(x.Damage[0], "Use another copy") {
 		t.Errorf("of a damaged backup: %+v", x)
 	}
 
 	flipBit(t, file+".cut", 0)
-	if x := inspected(t, exitError, file+".cut"); len(x.Damage) != 1 || !strings.Contains(x.Damage[0], "is not a backup, or its header is corrupt") {
+	if x := runInspect(t, exitError, file+".cut"); len(x.Damage) != 1 || !strings.Contains(x.Damage[0], "is not a backup, or its header is corrupt") {
 		t.Errorf("of a backup whose beginning is damaged: %+v", x)
 	}
 
 	restored := dev("--nodes", "3")
 	t.Setenv("STOCKADE_OPS_URL", "http://"+restored.Ops)
-	says("Restored 1 SKU with 10 units and 1 open reservation.\nMISSING: all changes since 20", "restore", file)
-	if again := apitest.ReserveOne(t, restored.HTTP, "shirt", "order-1"); again.ID != held.ID {
-		t.Errorf("%s was held, and once more %s", held.ID, again.ID)
+	wantOutput("Restored 1 SKU with 10 units and 1 open reservation.\nMISSING: all changes since 20", "restore", file)
+	if again := apitest.ReserveOne(t, restored.HTTP, "shirt", "order-1"); again.ID != reservation.ID {
+		t.Errorf("%s was held, and once more %s", reservation.ID, again.ID)
 	}
-	says("balanced: 10 on hand = 9 available + 1 reserved", "sku", "audit", "shirt")
-	if r := runArgs(t, "cluster", "status"); r.Code != exitOK || strings.Contains(r.Stdout, "(inactive)") {
+	wantOutput("balanced: 10 on hand = 9 available + 1 reserved", "sku", "audit", "shirt")
+	if r := runCLI(t, "cluster", "status"); r.Code != exitOK || strings.Contains(r.Stdout, "(inactive)") {
 		t.Errorf("it does not sell from both shards, as the old one: %s", r.Stdout)
 	}
 }
 
 // What one of three nodes has is saved when it is said that the rest is given up, and not before.
-func TestRecoverOnTheCommandLine(t *testing.T) {
+func TestRecoverCommand(t *testing.T) {
 	dir := t.TempDir()
-	r := startArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir)...)
+	r := startCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir)...)
 	apitest.ReserveOne(t, r.addrs.HTTP, "demo", "order-1")
-	left, file := filepath.Join(dir, "n2"), filepath.Join(dir, "a.backup")
-	runArgs(t, "cluster", "recover", left, "--to", file).Expect(t, exitError, "n2 is still running")
+	survivor, file := filepath.Join(dir, "n2"), filepath.Join(dir, "a.backup")
+	runCLI(t, "cluster", "recover", survivor, "--to", file).Expect(t, exitError, "n2 is still running")
 	r.stop(t, exitOK)
-	runArgs(t, "cluster", "recover", left, "--to", file).Expect(t, exitError, "no backup was written")
-	runArgs(t, "cluster", "recover", left, left, "--to", file).Expect(t, exitError, "both belong to node n2")
-	if out := runArgs(t, "cluster", "recover", left, filepath.Join(dir, "n3"), "--to", file); !strings.Contains(out.Stdout, "NOT NEEDED") {
+	runCLI(t, "cluster", "recover", survivor, "--to", file).Expect(t, exitError, "no backup was written")
+	runCLI(t, "cluster", "recover", survivor, survivor, "--to", file).Expect(t, exitError, "both belong to node n2")
+	if out := runCLI(t, "cluster", "recover", survivor, filepath.Join(dir, "n3"), "--to", file); !strings.Contains(out.Stdout, "NOT NEEDED") {
 		t.Errorf("two of three nodes could go on, and it does not say so: %s", out.Stdout)
 	}
-	out := runArgs(t, "cluster", "recover", left, "--to", file, "--give-up")
+	out := runCLI(t, "cluster", "recover", survivor, "--to", file, "--give-up")
 	out.Expect(t, exitOK)
 	for _, want := range []string{"\n0      1 of 3    n2 ", "DATA LOSS", "open reservations  1\n"} {
 		if !strings.Contains(out.Stdout, want) {
@@ -282,12 +282,12 @@ func TestRecoverOnTheCommandLine(t *testing.T) {
 func TestRestoreReportsSales(t *testing.T) {
 	run := func(args ...string) string {
 		t.Helper()
-		r := runArgs(t, args...)
+		r := runCLI(t, args...)
 		r.Expect(t, exitOK)
 		return r.Stdout
 	}
 	useNewCluster := func() {
-		t.Setenv("STOCKADE_OPS_URL", "http://"+startArgs(t, clitest.OnFreePorts("dev", "--seed", "none", "--nodes", "1")...).addrs.Ops)
+		t.Setenv("STOCKADE_OPS_URL", "http://"+startCLI(t, clitest.OnFreePorts("dev", "--seed", "none", "--nodes", "1")...).addrs.Ops)
 	}
 	file := filepath.Join(t.TempDir(), "a.backup")
 	useNewCluster()

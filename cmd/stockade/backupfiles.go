@@ -17,27 +17,27 @@ import (
 
 const (
 	// In a directory a backup is stockade-TIME-CLUSTER.backup; released versions left the cluster out.
-	backupPrefix = "stockade-"
-	backupTime   = "20060102T150405Z" // sorts
-	backupSuffix = ".backup"
-	// clusterInName is how much of its id tells clusters apart that share a directory.
-	clusterInName = 8
+	backupPrefix     = "stockade-"
+	backupTimeLayout = "20060102T150405Z" // sorts
+	backupSuffix     = ".backup"
+	// clusterIDPrefixLen is how much of its id tells clusters apart that share a directory.
+	clusterIDPrefixLen = 8
 
-	// unfinished is the name of a file until it is complete.
-	unfinished = "stockade-unfinished-*.part"
+	// tempFilePattern is the name of a file until it is complete.
+	tempFilePattern = "stockade-unfinished-*.part"
 )
 
-// nameEnd is what follows the time in the name of a cluster's backups.
-func nameEnd(clusterID string) string {
-	return "-" + clusterID[:min(clusterInName, len(clusterID))] + backupSuffix
+// backupNameSuffix is what follows the time in the name of a cluster's backups.
+func backupNameSuffix(clusterID string) string {
+	return "-" + clusterID[:min(clusterIDPrefixLen, len(clusterID))] + backupSuffix
 }
 
-func backupName(at time.Time, clusterID string) string {
-	return backupPrefix + at.UTC().Format(backupTime) + nameEnd(clusterID)
+func backupFileName(at time.Time, clusterID string) string {
+	return backupPrefix + at.UTC().Format(backupTimeLayout) + backupNameSuffix(clusterID)
 }
 
-// saveFile writes a file that has its name only when all of it is on the disk, and when it has passed a check, if there is one.
-func saveFile(path string, content io.Reader, check func(file string) error) error {
+// saveFileAtomically writes a file that has its name only when all of it is on the disk, and when it has passed a check, if there is one.
+func saveFileAtomically(path string, content io.Reader, check func(file string) error) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // such as /dev/stdout, whose place it would take
 		return fmt.Errorf("%s is not a regular file", path)
 	}
@@ -45,8 +45,8 @@ func saveFile(path string, content io.Reader, check func(file string) error) err
 		path = file
 	}
 	dir := filepath.Dir(path)
-	removeUnfinished(dir)
-	f, err := os.CreateTemp(dir, unfinished)
+	removeAbandonedTempFiles(dir)
+	f, err := os.CreateTemp(dir, tempFilePattern)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("directory %s does not exist", dir)
 	}
@@ -70,17 +70,17 @@ func saveFile(path string, content io.Reader, check func(file string) error) err
 	return platform.SyncDir(dir)
 }
 
-// removeUnfinished removes what killed processes left, so that they can't fill the disk. The kernel
+// removeAbandonedTempFiles removes what killed processes left, so that they can't fill the disk. The kernel
 // has unlocked it.
-func removeUnfinished(dir string) {
-	names, _ := fs.Glob(os.DirFS(dir), unfinished) // the pattern is correct
+func removeAbandonedTempFiles(dir string) {
+	names, _ := fs.Glob(os.DirFS(dir), tempFilePattern) // the pattern is correct
 	for _, name := range names {
 		f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
 		if err != nil {
 			continue
 		}
-		free, _ := platform.TryLock(f)
-		if _ = f.Close(); free { // Windows removes no open file
+		abandoned, _ := platform.TryLock(f)
+		if _ = f.Close(); abandoned { // Windows removes no open file
 			_ = os.Remove(f.Name()) // the next one tries it again
 		}
 	}
@@ -88,14 +88,14 @@ func removeUnfinished(dir string) {
 
 // removeOldBackups removes the oldest backups of a cluster that are beside the last one, which counts as
 // kept whatever the clock says. All other files are somebody else's.
-func removeOldBackups(last, clusterID string, keep int) error {
-	dir := filepath.Dir(last)
+func removeOldBackups(justSaved, clusterID string, keep int) error {
+	dir := filepath.Dir(justSaved)
 	old, err := fs.Glob(os.DirFS(dir), backupPrefix+"*"+backupSuffix)
 	if err != nil {
 		return err
 	}
 	old = slices.DeleteFunc(old, func(name string) bool {
-		return name == filepath.Base(last) || !isBackupOf(dir, name, clusterID)
+		return name == filepath.Base(justSaved) || !isBackupOfCluster(dir, name, clusterID)
 	})
 	slices.Sort(old)
 	for _, name := range old[:max(0, len(old)-keep+1)] {
@@ -113,8 +113,8 @@ func newestBackups(dir string) (newest []string, err error) {
 	slices.Reverse(names)
 	var seen []string
 	for _, name := range names {
-		if end, ok := endOfName(name); ok && !slices.Contains(seen, end) {
-			seen, newest = append(seen, end), append(newest, filepath.Join(dir, name))
+		if suffix, ok := parseBackupName(name); ok && !slices.Contains(seen, suffix) {
+			seen, newest = append(seen, suffix), append(newest, filepath.Join(dir, name))
 		}
 	}
 	if err == nil && len(newest) == 0 {
@@ -123,17 +123,17 @@ func newestBackups(dir string) (newest []string, err error) {
 	return newest, err
 }
 
-// endOfName is what follows the time in a name that "stockade backup" has given; false: this is another one.
-func endOfName(name string) (end string, ok bool) {
+// parseBackupName is what follows the time in a name that "stockade backup" has given; false: this is another one.
+func parseBackupName(name string) (suffix string, ok bool) {
 	text := strings.TrimPrefix(name, backupPrefix)
-	n := min(len(backupTime), len(text))
-	_, err := time.Parse(backupTime, text[:n])
+	n := min(len(backupTimeLayout), len(text))
+	_, err := time.Parse(backupTimeLayout, text[:n])
 	return text[n:], err == nil
 }
 
-// isBackupOf reports whether a file was named by "stockade backup", and is a backup of the cluster.
-func isBackupOf(dir, name, clusterID string) bool {
-	if end, ok := endOfName(name); !ok || end != backupSuffix && end != nameEnd(clusterID) {
+// isBackupOfCluster reports whether a file was named by "stockade backup", and is a backup of the cluster.
+func isBackupOfCluster(dir, name, clusterID string) bool {
+	if suffix, ok := parseBackupName(name); !ok || suffix != backupSuffix && suffix != backupNameSuffix(clusterID) {
 		return false
 	}
 	file, err := os.Open(filepath.Join(dir, name))

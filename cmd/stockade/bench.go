@@ -38,7 +38,7 @@ func newBenchCommand() *cobra.Command {
 	b := &benchCommand{cfg: bench.Default(), files: []resultFile{
 		{flag: "html", usage: "write an HTML report with charts to `FILE`", write: report.HTML},
 		{flag: "csv", usage: "write per-second results as CSV to `FILE`", write: report.CSV},
-		{flag: "result", usage: "write the result as JSON to `FILE`", write: writeJSON},
+		{flag: "result", usage: "write the result as JSON to `FILE`", write: writeResultJSON},
 	}}
 	cmd := &cobra.Command{
 		Use:     "bench [WORKLOAD]",
@@ -68,7 +68,7 @@ The exit code is 1 if the stock does not balance or the run was interrupted.`,
 			return strings.Split(workloadNames(), ", "), cobra.ShellCompDirectiveNoFileComp
 		},
 	}
-	b.attach(cmd)
+	b.addFlags(cmd)
 	cmd.AddCommand(newBenchListCommand(), newBenchCheckCommand())
 	return withSettings(cmd, settings.ForCommands, b.run)
 }
@@ -81,7 +81,7 @@ func workloadNames() string {
 	return strings.Join(names, ", ")
 }
 
-func (b *benchCommand) attach(cmd *cobra.Command) {
+func (b *benchCommand) addFlags(cmd *cobra.Command) {
 	f, c := cmd.Flags(), &b.cfg
 	f.StringSliceVar(&c.Nodes, "target", nil, "data port to send requests to, as `HOST:PORT` (repeatable; default: all nodes of the cluster)")
 	f.Float64Var(&c.Rate, "rate", 0, "reservations per second, in an open loop; for workloads with a varying rate, the peak rate")
@@ -123,21 +123,21 @@ func (b *benchCommand) run(cmd *cobra.Command, s settings.Values) (err error) {
 		b.cfg.Repeat = 0
 	}
 	if err := b.cfg.Validate(); err != nil {
-		return usagef(cmd, "%v", err)
+		return usageErrorf(cmd, "%v", err)
 	}
 	if err := b.openFiles(cmd); err != nil {
-		return errors.Join(err, b.closeFiles())
+		return errors.Join(err, b.discardFiles())
 	}
-	view := &liveView{out: cmd.ErrOrStderr(), off: b.quiet}
+	view := &benchProgress{out: cmd.ErrOrStderr(), quiet: b.quiet}
 	result, err := bench.Run(cmd.Context(), b.cfg, buildVersion(), view.show)
-	view.end()
+	view.finishLine()
 	if err == nil {
-		return b.report(cmd, result)
+		return b.writeReports(cmd, result)
 	}
 	if cmd.Context().Err() != nil {
 		err = errors.New("the run was interrupted before measurement started")
 	}
-	return errors.Join(err, b.closeFiles())
+	return errors.Join(err, b.discardFiles())
 }
 
 func (b *benchCommand) openFiles(cmd *cobra.Command) error {
@@ -156,8 +156,8 @@ func (b *benchCommand) openFiles(cmd *cobra.Command) error {
 	return nil
 }
 
-// closeFiles closes the files without a result, and removes those that were made for it.
-func (b *benchCommand) closeFiles() error {
+// discardFiles closes the files without a result, and removes those that were made for it.
+func (b *benchCommand) discardFiles() error {
 	var errs []error
 	for _, f := range b.files {
 		if f.file == nil {
@@ -171,11 +171,11 @@ func (b *benchCommand) closeFiles() error {
 	return errors.Join(errs...)
 }
 
-// report prints a result, and writes it to the files.
-func (b *benchCommand) report(cmd *cobra.Command, r *bench.Result) error {
+// writeReports prints a result, and writes it to the files.
+func (b *benchCommand) writeReports(cmd *cobra.Command, r *bench.Result) error {
 	show := report.Text
 	if wantsJSON(cmd) {
-		show = writeJSON
+		show = writeResultJSON
 	}
 	err := show(cmd.OutOrStdout(), r)
 	for _, f := range b.files {
@@ -193,21 +193,21 @@ func (b *benchCommand) report(cmd *cobra.Command, r *bench.Result) error {
 	return err
 }
 
-func writeJSON(w io.Writer, r *bench.Result) error { return json.NewEncoder(w).Encode(r) }
+func writeResultJSON(w io.Writer, r *bench.Result) error { return json.NewEncoder(w).Encode(r) }
 
-// liveView shows the progress of a run: on a terminal in one line that is
-// rewritten, else in a new line every liveEvery.
-type liveView struct {
-	out   io.Writer
-	off   bool
-	shown time.Duration
-	drawn bool
+// benchProgress shows the progress of a run: on a terminal in one line that is
+// rewritten, else in a new line every benchProgressInterval.
+type benchProgress struct {
+	out           io.Writer
+	quiet         bool
+	lastPrintedAt time.Duration
+	lineOpen      bool
 }
 
-const liveEvery = 10 * time.Second
+const benchProgressInterval = 10 * time.Second
 
-func (v *liveView) show(l bench.Live) {
-	if v.off {
+func (v *benchProgress) show(l bench.Live) {
+	if v.quiet {
 		return
 	}
 	var n int64
@@ -218,23 +218,23 @@ func (v *liveView) show(l bench.Live) {
 	if l.Window.P50 > 0 { // something was accepted
 		line += fmt.Sprintf(", p50 %.2f ms, p99 %.2f, p99.9 %.2f", l.Window.P50, l.Window.P99, l.Window.P999)
 	}
-	line += otherOutcomes(&l.Window)
+	line += formatOtherOutcomes(&l.Window)
 	if isTerminal(v.out) {
 		fmt.Fprintf(v.out, "\r\x1b[K%s", line)
-		v.drawn = true
+		v.lineOpen = true
 		return
 	}
-	if l.Elapsed < v.shown { // the next phase has begun
-		v.shown = 0
+	if l.Elapsed < v.lastPrintedAt { // the next phase has begun
+		v.lastPrintedAt = 0
 	}
-	if l.Elapsed-v.shown >= liveEvery {
-		v.shown = l.Elapsed
+	if l.Elapsed-v.lastPrintedAt >= benchProgressInterval {
+		v.lastPrintedAt = l.Elapsed
 		fmt.Fprintln(v.out, line)
 	}
 }
 
-// otherOutcomes lists the outcomes of a second except accepted.
-func otherOutcomes(w *bench.Window) (text string) {
+// formatOtherOutcomes lists the outcomes of a second except accepted.
+func formatOtherOutcomes(w *bench.Window) (text string) {
 	for _, o := range []bench.Outcome{bench.SoldOut, bench.Rejected, bench.NotDone, bench.Unknown, bench.GaveUp} {
 		if n := w.Outcomes[o.String()]; n > 0 {
 			text += fmt.Sprintf(", %d %s", n, strings.ReplaceAll(o.String(), "_", " "))
@@ -243,9 +243,9 @@ func otherOutcomes(w *bench.Window) (text string) {
 	return text
 }
 
-// end finishes the line that is being rewritten.
-func (v *liveView) end() {
-	if v.drawn {
+// finishLine finishes the line that is being rewritten.
+func (v *benchProgress) finishLine() {
+	if v.lineOpen {
 		fmt.Fprintln(v.out)
 	}
 }
@@ -255,7 +255,7 @@ func newBenchListCommand() *cobra.Command {
 		Use:   "list",
 		Short: "List the available workloads",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return output(cmd, bench.Workloads(), func(w io.Writer, all []bench.Workload) {
+			return printDocument(cmd, bench.Workloads(), func(w io.Writer, all []bench.Workload) {
 				for i := range all {
 					fmt.Fprintf(w, "%s\t%s\n", all[i].Name, all[i].About)
 				}
@@ -296,13 +296,13 @@ missing or invalid.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			objectives, err := readObjectives(slo)
 			if err != nil {
-				return usagef(cmd, "%v", err)
+				return usageErrorf(cmd, "%v", err)
 			}
-			result, err := readResult(cmd.InOrStdin(), args)
+			result, err := readBenchResult(cmd.InOrStdin(), args)
 			if err != nil {
 				return err
 			}
-			return checkResult(cmd.OutOrStdout(), result, objectives, asJSON)
+			return checkObjectives(cmd.OutOrStdout(), result, objectives, asJSON)
 		},
 	}
 	cmd.Flags().StringVar(&slo, "slo", "", "YAML `FILE` with the objectives")
@@ -325,17 +325,17 @@ func readObjectives(path string) (o report.Objectives, err error) {
 	return o, nil
 }
 
-func readResult(stdin io.Reader, args []string) (*bench.Result, error) {
-	name, from := "standard input", stdin
+func readBenchResult(stdin io.Reader, args []string) (*bench.Result, error) {
+	name, input := "standard input", stdin
 	if len(args) > 0 && args[0] != "-" {
 		text, err := os.ReadFile(args[0])
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the result: %w", err)
 		}
-		name, from = args[0], bytes.NewReader(text)
+		name, input = args[0], bytes.NewReader(text)
 	}
 	var r bench.Result
-	if err := json.NewDecoder(from).Decode(&r); err != nil {
+	if err := json.NewDecoder(input).Decode(&r); err != nil {
 		return nil, fmt.Errorf("%s is not a result of \"stockade bench --json\": %w", name, err)
 	}
 	if r.Format != bench.ResultFormat {
@@ -344,20 +344,20 @@ func readResult(stdin io.Reader, args []string) (*bench.Result, error) {
 	return &r, nil
 }
 
-// errObjectives ends a check that failed; its output has the details.
-var errObjectives = errors.New("one or more objectives were not met")
+// errObjectivesNotMet ends a check that failed; its output has the details.
+var errObjectivesNotMet = errors.New("one or more objectives were not met")
 
-func checkResult(out io.Writer, r *bench.Result, o report.Objectives, asJSON bool) error {
+func checkObjectives(out io.Writer, r *bench.Result, o report.Objectives, asJSON bool) error {
 	verdicts := report.Check(r, o)
-	into := out
+	textOut := out
 	if asJSON {
 		if err := json.NewEncoder(out).Encode(verdicts); err != nil {
 			return err
 		}
-		into = io.Discard
+		textOut = io.Discard
 	}
-	if !report.WriteVerdicts(into, verdicts) {
-		return errObjectives
+	if !report.WriteVerdicts(textOut, verdicts) {
+		return errObjectivesNotMet
 	}
 	return nil
 }

@@ -8,32 +8,32 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// TestBenchMistakes: each one has a clear error and leaves no file behind.
-func TestBenchMistakes(t *testing.T) {
+// TestBenchRejectsInvalidInput: each one has a clear error and leaves no file behind.
+func TestBenchRejectsInvalidInput(t *testing.T) {
 	dir := t.TempDir()
 	left := filepath.Join(dir, "r.html")
-	runArgs(t, "bench", "--ops-url", "http://127.0.0.1:1", "--html", left).Expect(t, exitError, "http://127.0.0.1:1", "--ops-url", "connection refused")
+	runCLI(t, "bench", "--ops-url", "http://127.0.0.1:1", "--html", left).Expect(t, exitError, "http://127.0.0.1:1", "--ops-url", "connection refused")
 	if _, err := os.Stat(left); !os.IsNotExist(err) {
 		t.Errorf("the report of no run: %v", err)
 	}
-	runArgs(t, "bench", "--html", filepath.Join(dir, "no", "r.html")).Expect(t, exitError, "--html", "no such file")
-	runArgs(t, "bench", "nothing").Expect(t, exitUsage, `unknown workload "nothing"`, "sellout")
-	runArgs(t, "bench", "--connections", "0").Expect(t, exitUsage, "connections")
-	runArgs(t, "bench", "check").Expect(t, exitUsage, "--slo is required")
-	runArgs(t, "bench", "check", "--slo", filepath.Join(dir, "none")).Expect(t, exitUsage, "--slo", "no such file")
-	runArgs(t, "bench", "check", "--slo", testfile.Write(t, "a.yaml", "objectives: [{measure: x, at_most: 1}]")).Expect(t, exitUsage, `unknown measure "x"`)
+	runCLI(t, "bench", "--html", filepath.Join(dir, "no", "r.html")).Expect(t, exitError, "--html", "no such file")
+	runCLI(t, "bench", "nothing").Expect(t, exitUsage, `unknown workload "nothing"`, "sellout")
+	runCLI(t, "bench", "--connections", "0").Expect(t, exitUsage, "connections")
+	runCLI(t, "bench", "check").Expect(t, exitUsage, "--slo is required")
+	runCLI(t, "bench", "check", "--slo", filepath.Join(dir, "none")).Expect(t, exitUsage, "--slo", "no such file")
+	runCLI(t, "bench", "check", "--slo", testfile.Write(t, "a.yaml", "objectives: [{measure: x, at_most: 1}]")).Expect(t, exitUsage, `unknown measure "x"`)
 	good := testfile.Write(t, "b.yaml", "objectives: [{measure: proof.over, at_most: 0}]")
-	runArgs(t, "bench", "check", "--slo", good, good).Expect(t, exitError, "not a result")
-	runArgs(t, "bench", "check", "--slo", good, testfile.Write(t, "c.json", `{"format":99}`)).Expect(t, exitError, "format 99")
+	runCLI(t, "bench", "check", "--slo", good, good).Expect(t, exitError, "not a result")
+	runCLI(t, "bench", "check", "--slo", good, testfile.Write(t, "c.json", `{"format":99}`)).Expect(t, exitError, "format 99")
 }
 
-// TestBenchThatFails leaves the files that were there: the report of an earlier run, and /dev/stdout.
-func TestBenchThatFails(t *testing.T) {
+// TestFailedBenchKeepsExistingFiles leaves the files that were there: the report of an earlier run, and /dev/stdout.
+func TestFailedBenchKeepsExistingFiles(t *testing.T) {
 	earlier, device := testfile.Write(t, "r.html", "earlier"), filepath.Join(t.TempDir(), "stdout")
 	if err := os.Symlink(os.DevNull, device); err != nil {
 		t.Fatal(err)
 	}
-	runArgs(t, "bench", "--ops-url", "http://127.0.0.1:1", "--html", earlier, "--csv", device).Expect(t, exitError, "connection refused")
+	runCLI(t, "bench", "--ops-url", "http://127.0.0.1:1", "--html", earlier, "--csv", device).Expect(t, exitError, "connection refused")
 	if text := testfile.Read(t, earlier); text != "earlier" {
 		t.Errorf("the earlier report is %q", text)
 	}

@@ -27,7 +27,7 @@ To see a buyer's usage of a per-buyer limit, use "stockade sku buyer".`,
 }
 
 func newBuyerEraseCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "erase BUYER",
 		Short: "Erase a buyer ID from the cluster",
 		Long: `Erase a buyer ID from reservations, receipts and the audit log. The cluster also
@@ -45,16 +45,16 @@ confirmation.`,
 		Args: cobra.ExactArgs(1),
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return ask(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/buyers/erase", Body: api.EraseBuyerRequest{BuyerID: args[0]}}, showErased)
+		return fetchAndPrint(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/buyers/erase", Body: api.EraseBuyerRequest{BuyerID: args[0]}}, showErasedBuyer)
 	}
-	return afterQuestion(cmd, tellErasure)
+	return withConfirmation(cmd, previewBuyerErasure)
 }
 
-func tellErasure(cmd *cobra.Command, w io.Writer, args []string) (words string, err error) {
-	const most = 10
+func previewBuyerErasure(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
+	const maxListed = 10
 	var all []api.Reservation
 	for query := (map[string]string{"buyer": args[0], "ended": "1"}); ; {
-		page, err := answerTo[api.ReservationPage](cmd, admin.Request{Method: http.MethodGet, Path: "/v1/reservations", Query: query})
+		page, err := fetchJSON[api.ReservationPage](cmd, admin.Request{Method: http.MethodGet, Path: "/v1/reservations", Query: query})
 		if err != nil {
 			return "", err
 		}
@@ -63,19 +63,19 @@ func tellErasure(cmd *cobra.Command, w io.Writer, args []string) (words string, 
 		}
 		query["cursor"] = *page.NextCursor
 	}
-	fmt.Fprintf(w, "Buyer %q appears in %s (reservations and receipts). After erasure, you can no longer find them by this ID.\n", args[0], plural(len(all), "record"))
-	for _, r := range all[max(0, len(all)-most):] {
+	fmt.Fprintf(w, "Buyer %q appears in %s (reservations and receipts). After erasure, you can no longer find them by this ID.\n", args[0], formatCount(len(all), "record"))
+	for _, r := range all[max(0, len(all)-maxListed):] {
 		var lines []string
 		for _, l := range r.Lines {
 			lines = append(lines, fmt.Sprintf("%d × %s", l.Quantity, l.SKU))
 		}
-		fmt.Fprintf(w, "- %s, %s: %s\n", howLongAgo(r.CreatedAt), r.Status, strings.TrimSpace(strings.Join(lines, ", ")+" "+r.Reference))
+		fmt.Fprintf(w, "- %s, %s: %s\n", formatTimeAgo(r.CreatedAt), r.Status, strings.TrimSpace(strings.Join(lines, ", ")+" "+r.Reference))
 	}
 	return "erase " + args[0], nil
 }
 
-func showErased(w io.Writer, e *api.ErasedBuyer) {
-	fmt.Fprintf(w, "Erased the buyer ID from %s (reservations and receipts)\n", plural(e.Erased, "record"))
+func showErasedBuyer(w io.Writer, e *api.ErasedBuyer) {
+	fmt.Fprintf(w, "Erased the buyer ID from %s (reservations and receipts)\n", formatCount(e.Erased, "record"))
 	if len(e.Silent) > 0 {
 		fmt.Fprintf(w, "No response from these nodes: %s. Their audit logs may still contain the ID. Run the command again when they are back.\n", strings.Join(e.Silent, ", "))
 	}

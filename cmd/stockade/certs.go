@@ -44,10 +44,10 @@ files to all machines.
   stockade certs create certs
   stockade certs add-authority certs`,
 	}
-	cmd.AddCommand(createAndMake(newCertsCreateCommand)...)
+	cmd.AddCommand(withMakeSynonym(newCertsCreateCommand)...)
 	cmd.AddCommand(
 		newAuthorityCommand("add-authority", "Create a new CA and keep trusting the old one", (*certs.Authority).Renew),
-		destructive(newAuthorityCommand("remove-authority", "Stop trusting all CAs except the newest", (*certs.Authority).Forget)),
+		markDestructive(newAuthorityCommand("remove-authority", "Stop trusting all CAs except the newest", (*certs.Authority).Forget)),
 	)
 	return cmd
 }
@@ -94,14 +94,14 @@ cannot distinguish one node from another.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if days < 1 || days > maxCertDays {
-				return usagef(cmd, "invalid value %d for --days: must be from 1 to %d", days, maxCertDays)
+				return usageErrorf(cmd, "invalid value %d for --days: must be from 1 to %d", days, maxCertDays)
 			}
-			members, err := certMembers(args[1:], routers)
+			members, err := parseCertMembers(args[1:], routers)
 			if err != nil {
-				return usagef(cmd, "%v", err)
+				return usageErrorf(cmd, "%v", err)
 			}
-			made, err := makeCerts(args[0], members, time.Duration(days)*24*time.Hour)
-			for _, dir := range made {
+			dirs, err := createCerts(args[0], members, time.Duration(days)*24*time.Hour)
+			for _, dir := range dirs {
 				fmt.Fprintln(cmd.OutOrStdout(), dir)
 			}
 			return err
@@ -112,8 +112,8 @@ cannot distinguish one node from another.`,
 	return cmd
 }
 
-// certMembers reads what certificates are wanted for.
-func certMembers(nodes, routers []string) (members []certs.Member, err error) {
+// parseCertMembers reads what certificates are wanted for.
+func parseCertMembers(nodes, routers []string) (members []certs.Member, err error) {
 	for i, text := range append(nodes, routers...) {
 		name, addresses, _ := strings.Cut(text, "=")
 		if !settings.ValidID(name) && (name != certs.AnyNode || i >= len(nodes)) {
@@ -124,14 +124,14 @@ func certMembers(nodes, routers []string) (members []certs.Member, err error) {
 	return members, nil
 }
 
-// makeCerts makes certificates in a directory, again for all members if none are named. It returns the
+// createCerts makes certificates in a directory, again for all members if none are named. It returns the
 // directories to copy.
-func makeCerts(dir string, members []certs.Member, life time.Duration) (made []string, err error) {
+func createCerts(dir string, members []certs.Member, validFor time.Duration) (dirs []string, err error) {
 	a, err := certs.OpenAuthority(dir)
 	if err != nil {
 		return nil, err
 	}
-	if made, err = issue(a, members, life); err != nil {
+	if dirs, err = issueCerts(a, members, validFor); err != nil {
 		return nil, err
 	}
 	keys, err := gossip.ReadKeys(filepath.Join(dir, server.GossipKeys))
@@ -140,42 +140,42 @@ func makeCerts(dir string, members []certs.Member, life time.Duration) (made []s
 			err = keys.Write(filepath.Join(dir, server.GossipKeys))
 		}
 	}
-	for _, at := range made {
+	for _, memberDir := range dirs {
 		if err == nil {
-			err = keys.Write(filepath.Join(at, server.GossipKeys))
+			err = keys.Write(filepath.Join(memberDir, server.GossipKeys))
 		}
 	}
-	return made, err
+	return dirs, err
 }
 
-// issue makes certificates, and returns their directories. Those that are there are made again for the same addresses:
+// issueCerts makes certificates, and returns their directories. Those that are there are made again for the same addresses:
 // of members without an address, or all if none are named.
-func issue(a *certs.Authority, members []certs.Member, life time.Duration) (made []string, err error) {
-	there, err := a.Members()
+func issueCerts(a *certs.Authority, members []certs.Member, validFor time.Duration) (dirs []string, err error) {
+	existing, err := a.Members()
 	if err != nil {
 		return nil, err
 	}
 	if len(members) == 0 {
-		for _, dir := range there {
+		for _, dir := range existing {
 			members = append(members, certs.Member{Name: filepath.Base(dir)})
 		}
 	}
-	again := func(m certs.Member) bool { return len(m.Addresses) == 0 && slices.Contains(there, a.Dir(m)) }
+	isRenewal := func(m certs.Member) bool { return len(m.Addresses) == 0 && slices.Contains(existing, a.Dir(m)) }
 	for _, m := range members { // before any is made; the first ones of all may be for this machine alone
-		if len(m.Addresses) == 0 && len(there) > 0 && !again(m) {
+		if len(m.Addresses) == 0 && len(existing) > 0 && !isRenewal(m) {
 			return nil, fmt.Errorf("%s has no certificate to renew: for a new member, pass the address that clients use to reach it, as in %s=10.0.0.9", m.Name, m.Name)
 		}
 	}
 	for _, m := range members {
-		made = append(made, a.Dir(m))
-		if again(m) {
-			err = a.MakeAgain(a.Dir(m), life)
+		dirs = append(dirs, a.Dir(m))
+		if isRenewal(m) {
+			err = a.MakeAgain(a.Dir(m), validFor)
 		} else {
-			_, err = a.Make(m, life)
+			_, err = a.Make(m, validFor)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	return made, nil
+	return dirs, nil
 }

@@ -40,135 +40,135 @@ a new --id. Pass either --join with the gossip address of any member, or the sam
 	}
 	cmd.AddCommand(newMembersCommands()...)
 	cmd.AddCommand(newSalesCommands()...)
-	cmd.AddCommand(newSetCommand(), newSplitCommand(), newUpgradeCommand(), newKeysCommand(), newRecoverCommand())
+	cmd.AddCommand(newClusterSetCommand(), newSplitCommand(), newUpgradeCommand(), newGossipKeysCommand(), newRecoverCommand())
 	return cmd
 }
 
 // newMembersCommands are the commands of `stockade cluster` that ask a running node.
 func newMembersCommands() []*cobra.Command {
-	onNode := func(use, short, long, method, action string) *cobra.Command {
-		return changing(&cobra.Command{Use: use + " NODE", Short: short, Long: long}, func(node string) admin.Request {
+	nodeCommand := func(use, short, long, method, action string) *cobra.Command {
+		return asClusterOperation(&cobra.Command{Use: use + " NODE", Short: short, Long: long}, func(node string) admin.Request {
 			return admin.Request{Method: method, Path: "/v1/cluster/nodes/" + url.PathEscape(node) + action}
 		})
 	}
 	handoff := &cobra.Command{Use: "handoff SHARD", Short: "Transfer leadership of a shard to another node"}
 	to := handoff.Flags().String("to", "", "`NODE` that becomes the leader; it must have a replica of the shard (default: the next such node)")
 	return []*cobra.Command{
-		newStatusCommand(),
-		onNode("drain", "Move shard leadership off a node before a restart", `Transfer leadership of all shards from a node to other nodes, so that clients do not
+		newClusterStatusCommand(),
+		nodeCommand("drain", "Move shard leadership off a node before a restart", `Transfer leadership of all shards from a node to other nodes, so that clients do not
 notice when it restarts. The node keeps its replicas. It leads no shards until you
 run "stockade cluster undrain".`, http.MethodPost, "/drain"),
-		onNode("undrain", "Allow a drained node to lead shards again", `Allow a drained node to lead shards again.
+		nodeCommand("undrain", "Allow a drained node to lead shards again", `Allow a drained node to lead shards again.
 
 This command also cancels "stockade cluster replace" if the replacement node has
 not joined yet.`, http.MethodPost, "/undrain"),
-		afterQuestion(onNode("remove", "Remove a node from the cluster permanently", `Remove a node from the cluster permanently. Its replicas move to other nodes, and
+		withConfirmation(nodeCommand("remove", "Remove a node from the cluster permanently", `Remove a node from the cluster permanently. Its replicas move to other nodes, and
 then the node exits. You can also remove a node that is not running.
 
 The remaining nodes must be able to hold all replicas. If they cannot, and the node
 has lost its disk, use "stockade cluster replace" instead.
 
 This cannot be undone. On a terminal, the command shows which replicas will move
-and asks for confirmation.`, http.MethodDelete, ""), tellRemoval),
-		destructive(onNode("replace", "Replace a node that has lost its data", `Allow an empty node to take the place of a node that has lost its data.
+and asks for confirmation.`, http.MethodDelete, ""), previewNodeRemoval),
+		markDestructive(nodeCommand("replace", "Replace a node that has lost its data", `Allow an empty node to take the place of a node that has lost its data.
 
 After you run this command, start the replacement with the same --id and settings
 as the old node, and with an empty data directory.`, http.MethodPost, "/replace")),
-		changing(handoff, func(shard string) admin.Request {
+		asClusterOperation(handoff, func(shard string) admin.Request {
 			return admin.Request{Method: http.MethodPost, Path: "/v1/cluster/shards/" + url.PathEscape(shard) + "/handoff", Query: map[string]string{"to": *to}}
 		}),
 		{Use: "add", Short: "Explain how to add a node", Hidden: true, Args: cobra.ArbitraryArgs, RunE: func(cmd *cobra.Command, _ []string) error {
-			return usagef(cmd.Parent(), `there is no command for adding a node: start the new node with "stockade node --id NEW --join ADDR", where ADDR is the gossip address of any member`)
+			return usageErrorf(cmd.Parent(), `there is no command for adding a node: start the new node with "stockade node --id NEW --join ADDR", where ADDR is the gossip address of any member`)
 		}},
 	}
 }
 
-// tellRemoval is the harm of cluster remove.
-func tellRemoval(cmd *cobra.Command, w io.Writer, args []string) (words string, err error) {
-	body, err := fetch(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/nodes/" + url.PathEscape(args[0]) + "/removal"})
-	if old, _ := errors.AsType[*admin.Problem](err); old != nil && old.Code == problems.NoPath {
+// previewNodeRemoval is the harm of cluster remove.
+func previewNodeRemoval(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
+	body, err := callAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/nodes/" + url.PathEscape(args[0]) + "/removal"})
+	if problem, _ := errors.AsType[*admin.Problem](err); problem != nil && problem.Code == problems.NoPath {
 		return "", fmt.Errorf("cannot preview the removal: the node that received the request runs an older version; pass --yes to remove %s without a preview", args[0])
 	}
 	if err != nil {
 		return "", err
 	}
 	if dry, _ := cmd.Flags().GetBool("dry-run"); dry { // it may be wanted as JSON
-		return "", printAnswer(cmd, body, showRemoval(args[0]))
+		return "", printResponse(cmd, body, nodeRemovalPrinter(args[0]))
 	}
-	var left api.Operations
-	if err = decode(body, &left); err == nil {
-		showRemoval(args[0])(w, &left)
+	var pending api.Operations
+	if err = decodeResponse(body, &pending); err == nil {
+		nodeRemovalPrinter(args[0])(w, &pending)
 	}
 	return "remove " + args[0], err
 }
 
-// showRemoval prints what the removal of a node does.
-func showRemoval(node string) func(io.Writer, *api.Operations) {
-	return func(w io.Writer, left *api.Operations) {
-		gets := make(map[string][]int)
-		for _, o := range left.Operations {
+// nodeRemovalPrinter prints what the removal of a node does.
+func nodeRemovalPrinter(node string) func(io.Writer, *api.Operations) {
+	return func(w io.Writer, pending *api.Operations) {
+		newReplicas := make(map[string][]int)
+		for _, o := range pending.Operations {
 			if o.Kind == "fills" && o.Shard != nil {
-				gets[o.Node] = append(gets[o.Node], *o.Shard)
+				newReplicas[o.Node] = append(newReplicas[o.Node], *o.Shard)
 			}
 		}
 		fmt.Fprintf(w, "Node %s will be removed permanently:\n", node)
-		for _, other := range slices.Sorted(maps.Keys(gets)) {
-			fmt.Fprintf(w, "- node %s will receive a replica of %s\n", other, api.ShardList(gets[other]))
+		for _, other := range slices.Sorted(maps.Keys(newReplicas)) {
+			fmt.Fprintf(w, "- node %s will receive a replica of %s\n", other, api.ShardList(newReplicas[other]))
 		}
-		if left.FailureTolerance != nil {
-			fmt.Fprintf(w, "- node failures that the cluster can tolerate afterward: %d\n", *left.FailureTolerance)
+		if pending.FailureTolerance != nil {
+			fmt.Fprintf(w, "- node failures that the cluster can tolerate afterward: %d\n", *pending.FailureTolerance)
 		}
 	}
 }
 
-// changing has a command send the request for its argument, and show what the cluster has to do then.
-func changing(cmd *cobra.Command, request func(arg string) admin.Request) *cobra.Command {
-	wait := withAPI(cmd).Flags().Bool("wait", false, "wait until the operation is complete, and show its progress")
+// asClusterOperation has a command send the request for its argument, and show what the cluster has to do then.
+func asClusterOperation(cmd *cobra.Command, request func(arg string) admin.Request) *cobra.Command {
+	wait := withAPIFlags(cmd).Flags().Bool("wait", false, "wait until the operation is complete, and show its progress")
 	cmd.Args = cobra.ExactArgs(1)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		body, err := fetch(cmd, request(args[0]))
+		body, err := callAPI(cmd, request(args[0]))
 		switch {
 		case err != nil:
 			return err
 		case *wait:
-			return watch(cmd, body)
+			return waitForOperations(cmd, body)
 		}
-		return printAnswer(cmd, body, showOperations)
+		return printResponse(cmd, body, showOperations)
 	}
 	return cmd
 }
 
-// watchEvery is how often a command that waits asks how far the cluster is.
-const watchEvery = time.Second
+// operationsPollInterval is how often a command that waits asks how far the cluster is.
+const operationsPollInterval = time.Second
 
-// watch shows what the cluster has to do, and then what is new, until it is done.
-func watch(cmd *cobra.Command, body []byte) error {
-	tick := time.NewTicker(watchEvery)
+// waitForOperations shows what the cluster has to do, and then what is new, until it is done.
+func waitForOperations(cmd *cobra.Command, body []byte) error {
+	tick := time.NewTicker(operationsPollInterval)
 	defer tick.Stop()
-	var shown []byte
-	var progress clusterProgress
+	var lastShown []byte
+	var progress operationsProgress
 	for {
-		var left api.Operations
-		if err := decode(body, &left); err != nil {
+		var pending api.Operations
+		if err := decodeResponse(body, &pending); err != nil {
 			return err
 		}
-		if len(left.Operations) == 0 {
-			return printAnswer(cmd, body, showOperations)
+		if len(pending.Operations) == 0 {
+			return printResponse(cmd, body, showOperations)
 		}
-		if !bytes.Equal(shown, body) {
-			if err := printAnswer(cmd, body, func(w io.Writer, left *api.Operations) { progress.show(w, left.Operations, time.Now()) }); err != nil {
+		if !bytes.Equal(lastShown, body) {
+			if err := printResponse(cmd, body, func(w io.Writer, pending *api.Operations) { progress.show(w, pending.Operations, time.Now()) }); err != nil {
 				return err
 			}
-			shown = body
+			lastShown = body
 		}
 		select {
 		case <-tick.C:
 		case <-cmd.Context().Done():
 			return context.Cause(cmd.Context())
 		}
-		next, err := fetch(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/operations"})
-		var refused *admin.Problem
-		if errors.As(err, &refused) && refused.Retryable {
+		next, err := callAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/operations"})
+		var problem *admin.Problem
+		if errors.As(err, &problem) && problem.Retryable {
 			continue
 		}
 		if err != nil {
@@ -179,59 +179,59 @@ func watch(cmd *cobra.Command, body []byte) error {
 }
 
 // showOperations prints what the cluster is not done with.
-func showOperations(w io.Writer, left *api.Operations) {
-	if len(left.Operations) == 0 {
+func showOperations(w io.Writer, pending *api.Operations) {
+	if len(pending.Operations) == 0 {
 		fmt.Fprintln(w, "No pending operations")
 		return
 	}
 	fmt.Fprintln(w, "Pending operations:")
-	new(clusterProgress).show(w, left.Operations, time.Now())
+	new(operationsProgress).show(w, pending.Operations, time.Now())
 }
 
-// clusterProgress is what a command that waits has shown.
-type clusterProgress struct {
-	lines []string  // that were there the last time
-	most  int       // that was left to do, in percent of one operation
-	since time.Time // when it was so much
+// operationsProgress is what a command that waits has shown.
+type operationsProgress struct {
+	lastLines []string  // that were there the last time
+	peakWork  int       // that was left to do, in percent of one operation
+	peakAt    time.Time // when it was so much
 }
 
 // show prints the lines that were not there the last time, and how long the rest may take.
-func (p *clusterProgress) show(w io.Writer, left []api.Operation, now time.Time) {
-	lines, work := blocked(left), 0
-	for _, o := range left {
+func (p *operationsProgress) show(w io.Writer, pending []api.Operation, now time.Time) {
+	lines, work := describeLostQuorums(pending), 0
+	for _, o := range pending {
 		if o.Kind == "awaited" {
 			continue
 		}
-		lines = append(lines, operation(o))
+		lines = append(lines, describeOperation(o))
 		work += 100
 		if o.Percent != nil {
 			work -= *o.Percent
 		}
 	}
 	for _, line := range lines {
-		if !slices.Contains(p.lines, line) {
+		if !slices.Contains(p.lastLines, line) {
 			fmt.Fprintln(w, "- "+line)
 		}
 	}
-	if work >= p.most || work == 0 { // nothing goes on
-		p.most, p.since = work, now
-	} else if !slices.Equal(lines, p.lines) {
-		rest := now.Sub(p.since) * time.Duration(work) / time.Duration(p.most-work)
-		fmt.Fprintf(w, "%s pending, about %v remaining\n", plural(len(left), "operation"), rest.Round(time.Second))
+	if work >= p.peakWork || work == 0 { // nothing goes on
+		p.peakWork, p.peakAt = work, now
+	} else if !slices.Equal(lines, p.lastLines) {
+		remaining := now.Sub(p.peakAt) * time.Duration(work) / time.Duration(p.peakWork-work)
+		fmt.Fprintf(w, "%s pending, about %v remaining\n", formatCount(len(pending), "operation"), remaining.Round(time.Second))
 	}
-	p.lines = lines
+	p.lastLines = lines
 }
 
-// blocked says which shards have no majority, and which nodes they wait for.
-func blocked(left []api.Operation) (lines []string) {
-	silent := make(map[int][]string) // by shard
-	for _, o := range left {
+// describeLostQuorums says which shards have no majority, and which nodes they wait for.
+func describeLostQuorums(pending []api.Operation) (lines []string) {
+	unresponsive := make(map[int][]string) // by shard
+	for _, o := range pending {
 		if o.Kind == "awaited" && o.Shard != nil {
-			silent[*o.Shard] = append(silent[*o.Shard], o.Node)
+			unresponsive[*o.Shard] = append(unresponsive[*o.Shard], o.Node)
 		}
 	}
 	shards := make(map[string][]int) // by those nodes
-	for shard, nodes := range silent {
+	for shard, nodes := range unresponsive {
 		slices.Sort(nodes)
 		names := strings.Join(nodes, ", ")
 		shards[names] = append(shards[names], shard)
@@ -242,8 +242,8 @@ func blocked(left []api.Operation) (lines []string) {
 	return lines
 }
 
-// operation says in a line what something waits for.
-func operation(o api.Operation) string {
+// describeOperation says in a line what something waits for.
+func describeOperation(o api.Operation) string {
 	shard := 0
 	if o.Shard != nil {
 		shard = *o.Shard
@@ -267,10 +267,10 @@ func operation(o api.Operation) string {
 	return fmt.Sprintf("node %s: %s", o.Node, o.Kind)
 }
 
-func newStatusCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{Use: "status", Short: "Show nodes, shards and pending operations"})
+func newClusterStatusCommand() *cobra.Command {
+	cmd := withAPIFlags(&cobra.Command{Use: "status", Short: "Show nodes, shards and pending operations"})
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return ask(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}, showCluster)
+		return fetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}, showCluster)
 	}
 	return cmd
 }
@@ -278,7 +278,7 @@ func newStatusCommand() *cobra.Command {
 // showCluster prints the nodes and the shards for people.
 func showCluster(w io.Writer, c *api.Cluster) {
 	if c.SalesStopped != nil {
-		showSales(w, c.SalesStopped)
+		showSalesState(w, c.SalesStopped)
 		fmt.Fprintln(w)
 	}
 	votes, leads := make(map[string]int), make(map[string]int)
@@ -292,11 +292,11 @@ func showCluster(w io.Writer, c *api.Cluster) {
 	}
 	fmt.Fprintln(w, "NODE\tSTATE\tREACHABLE\tREPLICAS\tSHARDS LED\tMEMORY\tZONE\tVERSION\tADMIN ADDRESS")
 	for _, n := range c.Nodes {
-		answers := "yes"
+		reachable := "yes"
 		if !n.Alive {
-			answers = "NO"
+			reachable = "NO"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.0f%%\t%s\t%s\t%s\n", n.ID, n.State, answers, votes[n.ID], leads[n.ID], 100*n.MemoryUsed, n.Zone, n.Version, n.Ops)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.0f%%\t%s\t%s\t%s\n", n.ID, n.State, reachable, votes[n.ID], leads[n.ID], 100*n.MemoryUsed, n.Zone, n.Version, n.Ops)
 	}
 	fmt.Fprintln(w, "\nSHARD\tLEADER\tVOTERS\tLAG")
 	for _, s := range c.Shards {
@@ -308,27 +308,27 @@ func showCluster(w io.Writer, c *api.Cluster) {
 		if s.Lag > 10 {
 			lag = fmt.Sprint(s.Lag)
 		}
-		use := ""
+		inactiveNote := ""
 		if s.Idle {
-			use = " (inactive)"
+			inactiveNote = " (inactive)"
 		}
-		fmt.Fprintf(w, "%d%s\t%s\t%s\t%s\n", s.Shard, use, leader, strings.Join(s.Voters, " "), lag)
+		fmt.Fprintf(w, "%d%s\t%s\t%s\t%s\n", s.Shard, inactiveNote, leader, strings.Join(s.Voters, " "), lag)
 	}
 	fmt.Fprintf(w, "\nNode failures that the cluster can tolerate: %d\n", c.FailureTolerance)
 	fmt.Fprintf(w, "Format version: %d\n", c.Format)
 	if c.ReturnsForSeconds > 0 {
-		fmt.Fprintf(w, "Return window: %s\n", inWords(c.ReturnsForSeconds))
+		fmt.Fprintf(w, "Return window: %s\n", formatSeconds(c.ReturnsForSeconds))
 	}
 	if len(c.Operations) > 0 || diagnose.Outage(c) == nil {
 		showOperations(w, &api.Operations{Operations: c.Operations})
 	}
 	for _, t := range diagnose.Of(c) {
-		fmt.Fprintf(w, "\n%s%s\n  %s%s\n", t.What, since(t.Since), t.Do, helps(t.Command, t.Nodes, t.Runbook))
+		fmt.Fprintf(w, "\n%s%s\n  %s%s\n", t.What, formatSince(t.Since), t.Do, formatRemedy(t.Command, t.Nodes, t.Runbook))
 	}
 }
 
-// helps says which command helps against a finding and on which machines, and which page has more.
-func helps(command string, nodes []string, runbook string) (text string) {
+// formatRemedy says which command helps against a finding and on which machines, and which page has more.
+func formatRemedy(command string, nodes []string, runbook string) (text string) {
 	if command != "" && len(nodes) > 0 {
 		text = " Run on " + strings.Join(nodes, " and ") + ": " + command
 	} else if command != "" {
@@ -340,8 +340,8 @@ func helps(command string, nodes []string, runbook string) (text string) {
 	return text
 }
 
-// since says since when, if that is known, in the time of whoever looks.
-func since(at api.Time) string {
+// formatSince says since when, if that is known, in the time of whoever looks.
+func formatSince(at api.Time) string {
 	if at == 0 {
 		return ""
 	}

@@ -9,14 +9,14 @@ import (
 )
 
 // A command that waits shows each thing once, and what is left of the time.
-func TestProgressOfTheCluster(t *testing.T) {
+func TestOperationsProgress(t *testing.T) {
 	fills := func(shard, percent int) api.Operation {
 		return api.Operation{Node: "d", Kind: "fills", Shard: &shard, Percent: &percent}
 	}
 	awaits := func(shard int, node string) api.Operation {
 		return api.Operation{Node: node, Kind: "awaited", Shard: &shard}
 	}
-	var p clusterProgress
+	var p operationsProgress
 	now := time.Now()
 	for i, step := range []struct {
 		left []api.Operation

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// completions asks for what the shell would offer for the last of args.
-func completions(t *testing.T, args ...string) (offered []string, directive string) {
+// runCompletion asks for what the shell would offer for the last of args.
+func runCompletion(t *testing.T, args ...string) (offered []string, directive string) {
 	t.Helper()
-	r := runArgs(t, append([]string{cobra.ShellCompNoDescRequestCmd}, args...)...)
+	r := runCLI(t, append([]string{cobra.ShellCompNoDescRequestCmd}, args...)...)
 	lines := strings.Split(strings.TrimSpace(r.Stdout), "\n")
 	if r.Code != exitOK || len(lines) == 0 {
 		t.Fatalf("%v: exit code %d, %q, %s", args, r.Code, r.Stdout, r.Stderr)
@@ -21,7 +21,7 @@ func completions(t *testing.T, args ...string) (offered []string, directive stri
 
 // What cobra calls its directives, as scripts see them.
 const (
-	files, noFiles, filesByExt, directories = "0", "4", "8", "16"
+	directiveFiles, directiveNoFiles, directiveFilesByExt, directiveDirs = "0", "4", "8", "16"
 )
 
 // TestCompletion completes values and arguments: fixed values, files where a
@@ -33,34 +33,34 @@ func TestCompletion(t *testing.T) {
 		directive string
 		offered   []string
 	}{
-		{"node --log-format ", noFiles, []string{"text", "json"}},
-		{"router --log-format ", noFiles, []string{"text", "json"}},
-		{"config print --log-level ", noFiles, []string{"debug", "info", "warn", "error"}},
-		{"dev --insecure=", noFiles, []string{"true", "false"}},
-		{"sku put demo --late-confirm ", noFiles, []string{"retake", "reject"}},
-		{"sku put --late-confirm ", noFiles, []string{"retake", "reject"}},
-		{"explain insufficient", noFiles, []string{"insufficient-stock"}},
-		{"explain insufficient-stock ", noFiles, nil},
-		{"completion ", noFiles, []string{"bash", "zsh", "fish", "powershell"}},
-		{"node --data-dir ", directories, nil},
-		{"doctor --data-dir ", directories, nil},
-		{"dev --addr-file ", files, nil},
-		{"sku get --config ", filesByExt, []string{"yaml", "yml"}},
-		{"node --config ", filesByExt, []string{"yaml", "yml"}},
-		{"dev --http ", noFiles, nil},
-		{"dev --seed ", noFiles, nil},
-		{"dev ", noFiles, nil},
-		{"node ", noFiles, nil},
-		{"version ", noFiles, nil},
-		{"config print ", noFiles, nil},
-		{"sku list ", noFiles, nil},
-		{"sku list --prefix ", noFiles, nil},
-		{"sku get ", noFiles, nil},
-		{"sku get demo ", noFiles, nil},
-		{"sku restock demo ", noFiles, nil},
-		{"sku put demo --on-hand ", noFiles, nil},
+		{"node --log-format ", directiveNoFiles, []string{"text", "json"}},
+		{"router --log-format ", directiveNoFiles, []string{"text", "json"}},
+		{"config print --log-level ", directiveNoFiles, []string{"debug", "info", "warn", "error"}},
+		{"dev --insecure=", directiveNoFiles, []string{"true", "false"}},
+		{"sku put demo --late-confirm ", directiveNoFiles, []string{"retake", "reject"}},
+		{"sku put --late-confirm ", directiveNoFiles, []string{"retake", "reject"}},
+		{"explain insufficient", directiveNoFiles, []string{"insufficient-stock"}},
+		{"explain insufficient-stock ", directiveNoFiles, nil},
+		{"completion ", directiveNoFiles, []string{"bash", "zsh", "fish", "powershell"}},
+		{"node --data-dir ", directiveDirs, nil},
+		{"doctor --data-dir ", directiveDirs, nil},
+		{"dev --addr-file ", directiveFiles, nil},
+		{"sku get --config ", directiveFilesByExt, []string{"yaml", "yml"}},
+		{"node --config ", directiveFilesByExt, []string{"yaml", "yml"}},
+		{"dev --http ", directiveNoFiles, nil},
+		{"dev --seed ", directiveNoFiles, nil},
+		{"dev ", directiveNoFiles, nil},
+		{"node ", directiveNoFiles, nil},
+		{"version ", directiveNoFiles, nil},
+		{"config print ", directiveNoFiles, nil},
+		{"sku list ", directiveNoFiles, nil},
+		{"sku list --prefix ", directiveNoFiles, nil},
+		{"sku get ", directiveNoFiles, nil},
+		{"sku get demo ", directiveNoFiles, nil},
+		{"sku restock demo ", directiveNoFiles, nil},
+		{"sku put demo --on-hand ", directiveNoFiles, nil},
 	} {
-		offered, directive := completions(t, strings.Split(tc.args, " ")...)
+		offered, directive := runCompletion(t, strings.Split(tc.args, " ")...)
 		slices.Sort(offered)
 		want := slices.Sorted(slices.Values(tc.offered))
 		if directive != tc.directive || !slices.Equal(offered, want) {
@@ -84,8 +84,8 @@ func checkSKUCompletion(t *testing.T) {
 		{[]string{"sku", "pause", "demo", ""}, ""},
 		{[]string{"sku", "pause", "no such"}, ""},
 	} {
-		offered, directive := completions(t, tc.args...)
-		if got := strings.Join(offered, " "); got != tc.want || directive != noFiles {
+		offered, directive := runCompletion(t, tc.args...)
+		if got := strings.Join(offered, " "); got != tc.want || directive != directiveNoFiles {
 			t.Errorf("%v: %q and directive %s, want %q", tc.args, got, directive, tc.want)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// printed is what `config print --origins` shows of one setting: value and origin.
-func printed(t *testing.T, output, name string) (text, origin string) {
+// findPrintedSetting is what `config print --origins` shows of one setting: value and origin.
+func findPrintedSetting(t *testing.T, output, name string) (text, origin string) {
 	t.Helper()
 	for line := range strings.Lines(output) {
 		if rest, ok := strings.CutPrefix(line, name+": "); ok {
@@ -21,12 +21,12 @@ func printed(t *testing.T, output, name string) (text, origin string) {
 	return "", ""
 }
 
-// TestOrigins gives settings in all four ways and looks which one wins.
-func TestOrigins(t *testing.T) {
+// TestSettingPrecedence gives settings in all four ways and looks which one wins.
+func TestSettingPrecedence(t *testing.T) {
 	path := testfile.Write(t, "stockade.yaml", "shards: 5\nlog-level: warn\nhttp: 127.0.0.1:9400\nseed: [a=1, b=2]\ninsecure: true\n")
 	t.Setenv("STOCKADE_LOG_LEVEL", "error")
 	t.Setenv("STOCKADE_HTTP", "127.0.0.1:9401")
-	r := runArgs(t, "config", "print", "--origins", "--config", path, "--http", "127.0.0.1:9402")
+	r := runCLI(t, "config", "print", "--origins", "--config", path, "--http", "127.0.0.1:9402")
 	r.Expect(t, exitOK)
 	for _, tc := range []struct{ name, text, origin string }{
 		{"http", `"127.0.0.1:9402"`, "flag --http"},
@@ -36,18 +36,18 @@ func TestOrigins(t *testing.T) {
 		{"insecure", `true`, "file " + path},
 		{"gossip", `""`, "default: node: peer port + 1; router: a random port"},
 	} {
-		if text, origin := printed(t, r.Stdout, tc.name); text != tc.text || origin != tc.origin {
+		if text, origin := findPrintedSetting(t, r.Stdout, tc.name); text != tc.text || origin != tc.origin {
 			t.Errorf("%s: %s from %q, want %s from %q", tc.name, text, origin, tc.text, tc.origin)
 		}
 	}
 }
 
-// TestConfigPrintIsAFile loads the output of config print as a file.
-func TestConfigPrintIsAFile(t *testing.T) {
-	first := runArgs(t, "config", "print", "--shards", "7", "--seed", "a=1", "--seed", "b=2", "--insecure")
+// TestConfigPrintRoundTrip loads the output of config print as a file.
+func TestConfigPrintRoundTrip(t *testing.T) {
+	first := runCLI(t, "config", "print", "--shards", "7", "--seed", "a=1", "--seed", "b=2", "--insecure")
 	first.Expect(t, exitOK)
 	path := testfile.Write(t, "printed.yaml", first.Stdout)
-	second := runArgs(t, "config", "print", "--config", path)
+	second := runCLI(t, "config", "print", "--config", path)
 	second.Expect(t, exitOK)
 	if first.Stdout != second.Stdout {
 		t.Errorf("read back:\n%s\nwritten:\n%s", second.Stdout, first.Stdout)
@@ -59,9 +59,9 @@ func TestConfigPrintIsAFile(t *testing.T) {
 
 func TestConfigFileByEnvironment(t *testing.T) {
 	t.Setenv("STOCKADE_CONFIG", testfile.Write(t, "stockade.yaml", "shards: 6\n"))
-	r := runArgs(t, "config", "print")
+	r := runCLI(t, "config", "print")
 	r.Expect(t, exitOK)
-	if text, _ := printed(t, r.Stdout, "shards"); text != "6" {
+	if text, _ := findPrintedSetting(t, r.Stdout, "shards"); text != "6" {
 		t.Errorf("shards %s, want 6", text)
 	}
 }
@@ -69,28 +69,28 @@ func TestConfigFileByEnvironment(t *testing.T) {
 func TestUnknownSettings(t *testing.T) {
 	t.Run("file", func(t *testing.T) {
 		path := testfile.Write(t, "stockade.yaml", "shrads: 5\n")
-		runArgs(t, "config", "print", "--config", path).Expect(t, exitError, `"shrads"`, path, `did you mean "shards"?`)
+		runCLI(t, "config", "print", "--config", path).Expect(t, exitError, `"shrads"`, path, `did you mean "shards"?`)
 	})
 	t.Run("nested in the file", func(t *testing.T) {
 		path := testfile.Write(t, "stockade.yaml", "log:\n  format: json\n")
-		runArgs(t, "config", "print", "--config", path).Expect(t, exitError, `"log.format"`, `did you mean "log-format"?`)
+		runCLI(t, "config", "print", "--config", path).Expect(t, exitError, `"log.format"`, `did you mean "log-format"?`)
 	})
 	t.Run("the file names a file", func(t *testing.T) {
 		path := testfile.Write(t, "stockade.yaml", "config: other.yaml\n")
-		runArgs(t, "config", "print", "--config", path).Expect(t, exitError, `unknown setting "config"`)
+		runCLI(t, "config", "print", "--config", path).Expect(t, exitError, `unknown setting "config"`)
 	})
 	t.Run("environment", func(t *testing.T) {
 		t.Setenv("STOCKADE_DATADIR", "/tmp")
-		runArgs(t, "config", "print").Expect(t, exitError, "STOCKADE_DATADIR", "did you mean STOCKADE_DATA_DIR?")
+		runCLI(t, "config", "print").Expect(t, exitError, "STOCKADE_DATADIR", "did you mean STOCKADE_DATA_DIR?")
 	})
 	t.Run("flag", func(t *testing.T) {
-		runArgs(t, "dev", "--shard", "2").Expect(t, exitUsage, "--shard", "did you mean --shards?", "Try: stockade dev --help")
+		runCLI(t, "dev", "--shard", "2").Expect(t, exitUsage, "--shard", "did you mean --shards?", "Try: stockade dev --help")
 	})
 	t.Run("command", func(t *testing.T) {
-		runArgs(t, "nod").Expect(t, exitUsage, `unknown command "nod"`, `did you mean "node"?`)
-		runArgs(t, "sku", "gett", "demo").Expect(t, exitUsage, `unknown command "gett" for "stockade sku"`)
-		runArgs(t, "sku", "create", "mug", "--on-hand", "5").Expect(t, exitUsage, `unknown command "create"`, `did you mean "put"?`)
-		runArgs(t, "sku", "shwo", "mug").Expect(t, exitUsage, `did you mean "get"?`)
+		runCLI(t, "nod").Expect(t, exitUsage, `unknown command "nod"`, `did you mean "node"?`)
+		runCLI(t, "sku", "gett", "demo").Expect(t, exitUsage, `unknown command "gett" for "stockade sku"`)
+		runCLI(t, "sku", "create", "mug", "--on-hand", "5").Expect(t, exitUsage, `unknown command "create"`, `did you mean "put"?`)
+		runCLI(t, "sku", "shwo", "mug").Expect(t, exitUsage, `did you mean "get"?`)
 	})
 }
 
@@ -123,7 +123,7 @@ func TestBadValues(t *testing.T) {
 		{"ops-url", "127.0.0.1:8401", "must be an http or https URL"},
 	} {
 		t.Run(tc.flag+"="+tc.text, func(t *testing.T) {
-			r := runArgs(t, "config", "print", "--"+tc.flag+"="+tc.text)
+			r := runCLI(t, "config", "print", "--"+tc.flag+"="+tc.text)
 			r.Expect(t, exitError, "setting "+tc.flag, tc.text, "(flag --"+tc.flag+")", tc.says)
 		})
 	}
@@ -141,10 +141,10 @@ func TestBadValuesInFiles(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			path := testfile.Write(t, "stockade.yaml", tc.text)
-			runArgs(t, "config", "print", "--log-level", "info", "--config", path).Expect(t, exitError, tc.says, path)
+			runCLI(t, "config", "print", "--log-level", "info", "--config", path).Expect(t, exitError, tc.says, path)
 		})
 	}
-	runArgs(t, "config", "print", "--config", "no-such.yaml").Expect(t, exitError, "no-such.yaml", "--config", "does not exist")
+	runCLI(t, "config", "print", "--config", "no-such.yaml").Expect(t, exitError, "no-such.yaml", "--config", "does not exist")
 }
 
 func TestUsageErrors(t *testing.T) {
@@ -153,18 +153,18 @@ func TestUsageErrors(t *testing.T) {
 		{"sku", "adjust", "demo"}, {"sku", "move", "demo", "5"}, {"sku", "put", "demo", "--sale-starts-at", "soon"}, {"sku", "set", "demo"},
 		{"sku", "put", "demo", "--if-match", "1"}, {"node", "--shards"},
 	} {
-		runArgs(t, args...).Expect(t, exitUsage, "Try: stockade "+args[0])
+		runCLI(t, args...).Expect(t, exitUsage, "Try: stockade "+args[0])
 	}
 }
 
-func TestReachIsRefused(t *testing.T) {
+func TestNonLoopbackAddressRequiresTLS(t *testing.T) {
 	for _, addr := range []string{"0.0.0.0:0", ":0", "[::]:0", "192.0.2.7:0", "example.com:0"} {
-		runArgs(t, "dev", "--http", addr).Expect(t, exitError, "--http "+addr, "--insecure", "127.0.0.1")
+		runCLI(t, "dev", "--http", addr).Expect(t, exitError, "--http "+addr, "--insecure", "127.0.0.1")
 	}
 }
 
-// TestStartFailsInJSON: a log that is JSON has the reason why a process did not start, wherever it was said that it is.
-func TestStartFailsInJSON(t *testing.T) {
+// TestStartupErrorIsLoggedAsJSON: a log that is JSON has the reason why a process did not start, wherever it was said that it is.
+func TestStartupErrorIsLoggedAsJSON(t *testing.T) {
 	bad := testfile.Write(t, "node.yaml", "log-format: json\nshards: many\n")
 	for want, args := range map[string][]string{
 		"requires its own persistent data directory": {"node", "--log-format", "json"},
@@ -173,7 +173,7 @@ func TestStartFailsInJSON(t *testing.T) {
 		"--id":           {"node", "--log-format", "json", "--ids"},
 	} {
 		var line struct{ Level, Msg string }
-		r := runArgs(t, args...)
+		r := runCLI(t, args...)
 		if err := json.Unmarshal([]byte(r.Stderr), &line); err != nil || r.Code == exitOK || line.Level != "ERROR" || !strings.Contains(line.Msg, want) {
 			t.Errorf("%v: exit code %d, %s", args, r.Code, r.Stderr)
 		}

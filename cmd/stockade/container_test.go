@@ -24,11 +24,11 @@ func TestBareGossipAddress(t *testing.T) {
 			peer, free := l.Addr().String(), net.JoinHostPort(ip, "0")
 			_ = l.Close()
 			ports := []string{"--http", free, "--ops", free, "--gossip", free, "--gossip-advertise", ip}
-			node := startArgs(t, append([]string{"node", "--id", "a", "--initial-cluster", "a=" + peer, "--shards", "1", "--data-dir", t.TempDir()}, ports...)...)
+			node := startCLI(t, append([]string{"node", "--id", "a", "--initial-cluster", "a=" + peer, "--shards", "1", "--data-dir", t.TempDir()}, ports...)...)
 			if host, port, err := net.SplitHostPort(node.addrs.Gossip); err != nil || host != ip || port == "0" {
 				t.Fatalf("the node tells %s", node.addrs.Gossip)
 			}
-			startArgs(t, append([]string{"router", "--join", node.addrs.Gossip}, ports...)...)
+			startCLI(t, append([]string{"router", "--join", node.addrs.Gossip}, ports...)...)
 		})
 	}
 }

@@ -16,18 +16,18 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// deployed are the files that configure or start Stockade.
-var deployed = []string{
+// deployFiles are the files that configure or start Stockade.
+var deployFiles = []string{
 	"container/Containerfile", "container/compose.yml", "kubernetes/stockade.yaml", "systemd/stockade@.service", "systemd/stockade-backup.service",
 }
 
 const deployDir = "../../deploy"
 
 var (
-	flagUsed = regexp.MustCompile(`(?:^|[\s\[",])(--[a-z][a-z-]+)`)
-	envUsed  = regexp.MustCompile(`\bSTOCKADE_[A-Z_]+`)
-	fileUsed = regexp.MustCompile(`(?m)^#     ([a-z-]+):`)
-	pathUsed = regexp.MustCompile(`(?:path: "?|uri )(/[a-z]+)`)
+	flagPattern      = regexp.MustCompile(`(?:^|[\s\[",])(--[a-z][a-z-]+)`)
+	envVarPattern    = regexp.MustCompile(`\bSTOCKADE_[A-Z_]+`)
+	configKeyPattern = regexp.MustCompile(`(?m)^#     ([a-z-]+):`)
+	probePathPattern = regexp.MustCompile(`(?:path: "?|uri )(/[a-z]+)`)
 )
 
 // TestDeployedSettingsExist: every flag, variable and name in these files is a setting of
@@ -35,7 +35,7 @@ var (
 func TestDeployedSettingsExist(t *testing.T) {
 	help := ""
 	for _, command := range []string{"node", "router", "health", "certs create", "sku put", "token create", "backup"} {
-		help += runArgs(t, append(strings.Fields(command), "--help")...).Stdout
+		help += runCLI(t, append(strings.Fields(command), "--help")...).Stdout
 	}
 	known := func(flag string) bool {
 		return strings.Contains(help, " "+flag+" ") || strings.Contains(help, " "+flag+"\n")
@@ -44,27 +44,27 @@ func TestDeployedSettingsExist(t *testing.T) {
 		"--from": true, "--chown": true, "--interval": true, "--timeout": true, "--start-period": true, "--build": true, "--build-arg": true, "--from-file": true, "--target": true, "--storage": true,
 	}
 	seen := 0
-	for _, name := range append(deployed, "haproxy/haproxy.cfg") {
+	for _, name := range append(deployFiles, "haproxy/haproxy.cfg") {
 		text := testfile.Read(t, filepath.Join(deployDir, name))
-		for _, m := range flagUsed.FindAllStringSubmatch(text, -1) {
+		for _, m := range flagPattern.FindAllStringSubmatch(text, -1) {
 			seen++
 			if !known(m[1]) && !others[m[1]] && !strings.HasPrefix(m[1], "--config") {
 				t.Errorf("%s uses %s, which no command has", name, m[1])
 			}
 		}
-		for _, env := range envUsed.FindAllString(text, -1) {
+		for _, env := range envVarPattern.FindAllString(text, -1) {
 			seen++
 			if flag := "--" + strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(env, "STOCKADE_"), "_", "-")); !known(flag) {
 				t.Errorf("%s uses %s, and there is no %s", name, env, flag)
 			}
 		}
-		for _, m := range fileUsed.FindAllStringSubmatch(text, -1) {
+		for _, m := range configKeyPattern.FindAllStringSubmatch(text, -1) {
 			seen++
 			if !known("--" + m[1]) {
 				t.Errorf("%s has the setting %s, and there is no --%[2]s", name, m[1])
 			}
 		}
-		for _, m := range pathUsed.FindAllStringSubmatch(text, -1) {
+		for _, m := range probePathPattern.FindAllStringSubmatch(text, -1) {
 			seen++
 			if !slices.Contains([]string{"/livez", "/readyz", "/startupz", "/metrics", "/data"}, m[1]) {
 				t.Errorf("%s asks for %s", name, m[1])
@@ -76,34 +76,34 @@ func TestDeployedSettingsExist(t *testing.T) {
 	}
 }
 
-// graces are how long others wait for the end of a process before they kill it, in seconds.
-var graces = regexp.MustCompile(`(?:TimeoutStopSec=|stop_grace_period: |terminationGracePeriodSeconds: )(\d+)`)
+// gracePeriodPattern are how long others wait for the end of a process before they kill it, in seconds.
+var gracePeriodPattern = regexp.MustCompile(`(?:TimeoutStopSec=|stop_grace_period: |terminationGracePeriodSeconds: )(\d+)`)
 
-// TestStopsHaveTime: nobody kills a process that takes as long as --stop-timeout may allow, after the five seconds
+// TestGracePeriodsExceedStopTimeout: nobody kills a process that takes as long as --stop-timeout may allow, after the five seconds
 // that load balancers get.
-func TestStopsHaveTime(t *testing.T) {
+func TestGracePeriodsExceedStopTimeout(t *testing.T) {
 	for file, want := range map[string]int{"systemd/stockade@.service": 1, "container/compose.yml": 1, "kubernetes/stockade.yaml": 2} {
-		found := graces.FindAllStringSubmatch(testfile.Read(t, filepath.Join(deployDir, file)), -1)
+		found := gracePeriodPattern.FindAllStringSubmatch(testfile.Read(t, filepath.Join(deployDir, file)), -1)
 		if len(found) != want {
 			t.Errorf("%s: %q", file, found)
 		}
 		for _, grace := range found {
 			seconds, _ := strconv.Atoi(grace[1])
-			runArgs(t, "config", "print", "--stop-timeout", fmt.Sprintf("%ds", seconds-5)).Expect(t, exitError, "--stop-timeout")
+			runCLI(t, "config", "print", "--stop-timeout", fmt.Sprintf("%ds", seconds-5)).Expect(t, exitError, "--stop-timeout")
 		}
 	}
 }
 
-// TestKubernetesNames makes the certificates as the manifest says, and wants them to be valid for all names that it
+// TestKubernetesCertificatesCoverHostNames makes the certificates as the manifest says, and wants them to be valid for all names that it
 // has. OpenSSL and Node.js take a star only before two more labels.
-func TestKubernetesNames(t *testing.T) {
+func TestKubernetesCertificatesCoverHostNames(t *testing.T) {
 	manifest, dir := testfile.Read(t, filepath.Join(deployDir, "kubernetes/stockade.yaml")), filepath.Join(t.TempDir(), "certs")
 	_, command, _ := strings.Cut(manifest, "stockade certs create certs ")
 	command, _, _ = strings.Cut(command, "\n")
-	runArgs(t, append([]string{"certs", "create", dir}, strings.Fields(strings.ReplaceAll(command, "'", ""))...)...).Expect(t, exitOK)
+	runCLI(t, append([]string{"certs", "create", dir}, strings.Fields(strings.ReplaceAll(command, "'", ""))...)...).Expect(t, exitOK)
 	var all []*x509.Certificate
-	for _, of := range []string{"nodes", "router"} {
-		pair, err := tls.LoadX509KeyPair(filepath.Join(dir, of, "tls.crt"), filepath.Join(dir, of, "tls.key"))
+	for _, member := range []string{"nodes", "router"} {
+		pair, err := tls.LoadX509KeyPair(filepath.Join(dir, member, "tls.crt"), filepath.Join(dir, member, "tls.key"))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,38 +15,38 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// TestHarmIsTold: what can't be taken back says what it would hit. The file for support has no secret.
-func TestHarmIsTold(t *testing.T) {
+// TestDestructiveCommandPreviews: what can't be taken back says what it would hit. The file for support has no secret.
+func TestDestructiveCommandPreviews(t *testing.T) {
 	dir := t.TempDir()
-	r := startArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir)...)
+	r := startCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir)...)
 	token := ""
-	does := func(code int, says string, args ...string) string {
+	expectRun := func(code int, wantText string, args ...string) string {
 		t.Helper()
-		got := runArgs(t, append(args, "--ops-url", "http://"+r.addrs.Ops, "--token", token)...)
-		if got.Code != code || !strings.Contains(got.Stdout+got.Stderr, says) {
+		got := runCLI(t, append(args, "--ops-url", "http://"+r.addrs.Ops, "--token", token)...)
+		if got.Code != code || !strings.Contains(got.Stdout+got.Stderr, wantText) {
 			t.Errorf("%v ends with %d, and says %s%s", args, got.Code, got.Stdout, got.Stderr)
 		}
 		return got.Stdout
 	}
-	var held struct{ ID string }
-	apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "k", map[string]any{"sku": "demo", "quantity": 2, "buyer_id": "b17"}).Decode(t, &held)
-	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+held.ID+"/confirm", "", nil)
-	does(exitOK, "confirmed: 2 × demo", "buyer", "erase", "b17", "--dry-run")
-	does(exitOK, "appears in 1 record ", "buyer", "erase", "b17", "--dry-run") // it still is
-	does(exitOK, "of which 2 are committed. Its stock and policy will be deleted permanently.\nThe SKU was last requested", "sku", "delete", "demo", "--dry-run")
+	var reservation struct{ ID string }
+	apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "k", map[string]any{"sku": "demo", "quantity": 2, "buyer_id": "b17"}).Decode(t, &reservation)
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+reservation.ID+"/confirm", "", nil)
+	expectRun(exitOK, "confirmed: 2 × demo", "buyer", "erase", "b17", "--dry-run")
+	expectRun(exitOK, "appears in 1 record ", "buyer", "erase", "b17", "--dry-run") // it still is
+	expectRun(exitOK, "of which 2 are committed. Its stock and policy will be deleted permanently.\nThe SKU was last requested", "sku", "delete", "demo", "--dry-run")
 
-	does(exitError, "from 60 days to 1 hour", "cluster", "set", "returns-for", "60m")
-	does(exitOK, "Return window: 60 days", "cluster", "status")
-	does(exitOK, "Return window: 90 days", "cluster", "set", "returns-for", "90d")
-	does(exitOK, "", "cluster", "set", "returns-for", "30d", "--yes")
-	does(exitOK, "", "cluster", "split", "--yes")
-	does(exitOK, "Return window: 30 days", "cluster", "status")
+	expectRun(exitError, "from 60 days to 1 hour", "cluster", "set", "returns-for", "60m")
+	expectRun(exitOK, "Return window: 60 days", "cluster", "status")
+	expectRun(exitOK, "Return window: 90 days", "cluster", "set", "returns-for", "90d")
+	expectRun(exitOK, "", "cluster", "set", "returns-for", "30d", "--yes")
+	expectRun(exitOK, "", "cluster", "split", "--yes")
+	expectRun(exitOK, "Return window: 30 days", "cluster", "status")
 
-	token = strings.TrimSpace(does(exitOK, "stk_", "token", "create", "boss", "--role", "admin"))
-	does(exitOK, "stk_", "token", "make", "shop", "--role", "sell", "--valid-for", "90d")
-	does(exitUsage, "negative", "token", "change", "shop", "--valid-for", "-1h")
-	does(exitOK, "Last used: no use on record", "token", "revoke", "shop", "--dry-run")
-	does(exitOK, "ago, from 127.0.0.1", "token", "revoke", "boss", "--dry-run")
+	token = strings.TrimSpace(expectRun(exitOK, "stk_", "token", "create", "boss", "--role", "admin"))
+	expectRun(exitOK, "stk_", "token", "make", "shop", "--role", "sell", "--valid-for", "90d")
+	expectRun(exitUsage, "negative", "token", "change", "shop", "--valid-for", "-1h")
+	expectRun(exitOK, "Last used: no use on record", "token", "revoke", "shop", "--dry-run")
+	expectRun(exitOK, "ago, from 127.0.0.1", "token", "revoke", "boss", "--dry-run")
 
 	file, data := filepath.Join(t.TempDir(), "support.zip"), filepath.Join(dir, "n1")
 	journalctl := testfile.Write(t, "journalctl", "#!/bin/sh\necho the log of \"$2\"\n")
@@ -54,7 +54,7 @@ func TestHarmIsTold(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", filepath.Dir(journalctl))
-	does(exitOK, file, "support", "--to", file, "--data-dir", data)
+	expectRun(exitOK, file, "support", "--to", file, "--data-dir", data)
 	var secrets struct {
 		HashSecret string `json:"hash_secret"`
 		Members    []struct{ Incarnation string }
@@ -62,7 +62,7 @@ func TestHarmIsTold(t *testing.T) {
 	if err := json.Unmarshal([]byte(testfile.Read(t, filepath.Join(data, "cluster.json"))), &secrets); err != nil {
 		t.Fatal(err)
 	}
-	all := unzipped(t, file)
+	all := readZipAsText(t, file)
 	for _, want := range []string{"doctor.json", "inspect.json", "nodes/n3/metrics.txt", "nodes/n3/goroutines.txt", "stockade_shard_ready", "the log of stockade*"} {
 		if !strings.Contains(all, want) {
 			t.Errorf("it has no %s", want)
@@ -75,8 +75,8 @@ func TestHarmIsTold(t *testing.T) {
 	}
 }
 
-// unzipped gives the names and contents of all files of an archive.
-func unzipped(t *testing.T, file string) string {
+// readZipAsText gives the names and contents of all files of an archive.
+func readZipAsText(t *testing.T, file string) string {
 	t.Helper()
 	archive, err := zip.OpenReader(file)
 	if err != nil {

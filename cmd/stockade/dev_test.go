@@ -24,8 +24,8 @@ import (
 	"stockade/router/api"
 )
 
-// shell runs lines as a user would paste them.
-func shell(t *testing.T, lines []string) string {
+// runShell runs lines as a user would paste them.
+func runShell(t *testing.T, lines []string) string {
 	t.Helper()
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("needs curl; make deps installs it")
@@ -37,8 +37,8 @@ func shell(t *testing.T, lines []string) string {
 	return string(out)
 }
 
-// pasted is the commands of a page, or of a section of it, with a cluster's addresses.
-func pasted(t *testing.T, page, section string, addrs addresses) []string {
+// documentedCommands is the commands of a page, or of a section of it, with a cluster's addresses.
+func documentedCommands(t *testing.T, page, section string, addrs addresses) []string {
 	t.Helper()
 	_, part, _ := strings.Cut(testfile.Read(t, "../../"+page), section)
 	if section != "" {
@@ -83,11 +83,11 @@ func TestFreshClone(t *testing.T) {
 		text, err := os.ReadFile(dir + "/addrs.json")
 		return errors.Join(err, json.Unmarshal(text, &addrs))
 	})
-	if page := shell(t, []string{"curl -s -H Accept:text/html http://" + addrs.Ops}); !strings.Contains(page, "<title>Stockade</title>") {
+	if page := runShell(t, []string{"curl -s -H Accept:text/html http://" + addrs.Ops}); !strings.Contains(page, "<title>Stockade</title>") {
 		t.Errorf("the console is %s", page)
 	}
 	await.Eventually(t, "a sale", clitest.Timeout, func() error {
-		if r := runArgs(t, "top", "--ops-url", "http://"+addrs.Ops); !strings.Contains(r.Stdout, " available of 24,000 ") {
+		if r := runCLI(t, "top", "--ops-url", "http://"+addrs.Ops); !strings.Contains(r.Stdout, " available of 24,000 ") {
 			return errors.New(r.Stdout + r.Stderr)
 		}
 		return nil
@@ -95,7 +95,7 @@ func TestFreshClone(t *testing.T) {
 	// The tour installs the binary into a GOPATH of its own, and finds it only through the README's PATH.
 	setup := fmt.Sprintf(`cd %[1]s/clone
 export GOMODCACHE=$(go env GOMODCACHE) GOPATH=%[1]s/go GOBIN= STOCKADE_OPS_URL=http://%[2]s`, dir, addrs.Ops)
-	tour := shell(t, append([]string{setup}, pasted(t, "README.md", "## Quick tour", addrs)...))
+	tour := runShell(t, append([]string{setup}, documentedCommands(t, "README.md", "## Quick tour", addrs)...))
 	checkDocumentedResponses(t, "../README.md", tour)
 	_, reconciliation, _ := strings.Cut(testfile.Read(t, "../../README.md"), "```text\n")
 	reconciliation, _, _ = strings.Cut(reconciliation, "\n")
@@ -104,8 +104,8 @@ export GOMODCACHE=$(go env GOMODCACHE) GOPATH=%[1]s/go GOBIN= STOCKADE_OPS_URL=h
 	}
 }
 
-// inOrder finds one pattern after the other.
-func inOrder(t *testing.T, out string, steps ...string) {
+// expectInOrder finds one pattern after the other.
+func expectInOrder(t *testing.T, out string, steps ...string) {
 	t.Helper()
 	for _, step := range steps {
 		at := regexp.MustCompile(step).FindStringIndex(out)
@@ -123,15 +123,15 @@ func TestDev(t *testing.T) {
 		t.Skip("doctor wants answers in time, by the real clock: make check")
 	}
 	t.Setenv("TMPDIR", t.TempDir()) // without directories of other runs
-	r := startArgs(t, clitest.OnFreePorts("dev")...)
+	r := startCLI(t, clitest.OnFreePorts("dev")...)
 	banner := regexp.MustCompile(`(?m)^  (?:id=|curl ).*$`).FindAllString(r.stdout.String(), -1)
 	if len(banner) != 3 {
 		t.Fatalf("the banner has %d commands to paste, want 3: %s", len(banner), r.stdout)
 	}
-	if out := shell(t, banner); !strings.Contains(out, `"confirmed"`) || !strings.Contains(out, `"available":999`) {
+	if out := runShell(t, banner); !strings.Contains(out, `"confirmed"`) || !strings.Contains(out, `"available":999`) {
 		t.Errorf("the banner's commands print %s", out)
 	}
-	checkCommandLine(t, r.addrs.Ops)
+	checkSKUCommands(t, r.addrs.Ops)
 	dir := regexp.MustCompile(`data in (\S+)`).FindStringSubmatch(r.stdout.String())
 	r.stop(t, exitOK)
 	if _, err := os.Stat(dir[1]); !errors.Is(err, fs.ErrNotExist) {
@@ -142,12 +142,12 @@ func TestDev(t *testing.T) {
 	}
 }
 
-// checkCommandLine uses each command of `stockade sku`.
-func checkCommandLine(t *testing.T, ops string) {
+// checkSKUCommands uses each command of `stockade sku`.
+func checkSKUCommands(t *testing.T, ops string) {
 	t.Helper()
 	t.Setenv("STOCKADE_OPS_URL", "http://"+ops)
 	for args, want := range map[string]string{"health": "ready\n", "health --live": "live\n", "health --json": `"ready":true`} {
-		if r := runArgs(t, strings.Fields(args)...); r.Code != exitOK || !strings.Contains(r.Stdout, want) {
+		if r := runCLI(t, strings.Fields(args)...); r.Code != exitOK || !strings.Contains(r.Stdout, want) {
 			t.Errorf("%s: %+v", args, r)
 		}
 	}
@@ -182,25 +182,25 @@ func checkCommandLine(t *testing.T, ops string) {
 		{"audit demo", "balanced: 1000 on hand = 999 available + 0 reserved + 1 committed"},
 		{"audit demo --json", `"balanced":true`},
 	} {
-		r := runArgs(t, append([]string{"sku"}, strings.Fields(tc.args)...)...)
+		r := runCLI(t, append([]string{"sku"}, strings.Fields(tc.args)...)...)
 		r.Expect(t, exitOK)
 		if !strings.Contains(r.Stdout, tc.want) {
 			t.Errorf("sku %s prints no %q: %s", tc.args, tc.want, r.Stdout)
 		}
 	}
-	checkErrors(t)
+	checkSKUCommandErrors(t)
 	checkSKUCompletion(t)
 	checkDoctor(t)
 }
 
-// apisWords matches terms of the API that the command line should translate.
-var apisWords = regexp.MustCompile(`Idempotency-Key|If-(None-)?Match|ETag|parameter|header|use /|[: ]/[a-z_]+ must|[a-z]_[a-z]`)
+// apiTermPattern matches terms of the API that the command line should translate.
+var apiTermPattern = regexp.MustCompile(`Idempotency-Key|If-(None-)?Match|ETag|parameter|header|use /|[: ]/[a-z_]+ must|[a-z]_[a-z]`)
 
-// checkErrors makes mistakes with `stockade sku`: each is reported once, in one line, with
+// checkSKUCommandErrors makes mistakes with `stockade sku`: each is reported once, in one line, with
 // the names of flags and arguments, or as the problem document with --json.
-func checkErrors(t *testing.T) {
+func checkSKUCommandErrors(t *testing.T) {
 	t.Helper()
-	runArgs(t, "sku", "set", "shoes", "--max-per-buyer", "4", "--sale-ends-at", "2040-01-01T00:00:00Z").Expect(t, exitOK)
+	runCLI(t, "sku", "set", "shoes", "--max-per-buyer", "4", "--sale-ends-at", "2040-01-01T00:00:00Z").Expect(t, exitOK)
 	for _, tc := range []struct {
 		args []string
 		code string
@@ -233,15 +233,15 @@ func checkErrors(t *testing.T) {
 		{[]string{"put", "hats", "--on-hand", "1", "--metadata", `{"a":1,"a":2}`}, "invalid-request", []string{"--metadata at /a "}},
 	} {
 		args := append([]string{"sku"}, tc.args...)
-		r := runArgs(t, args...)
+		r := runCLI(t, args...)
 		if tc.code != "invalid-request" { // the fields say it all
 			tc.says = append(tc.says, "(stockade explain "+tc.code+")")
 		}
 		r.Expect(t, exitError, tc.says...)
-		if word := apisWords.FindString(r.Stderr); word != "" || strings.Contains(r.Stderr, "Invalid request") {
+		if word := apiTermPattern.FindString(r.Stderr); word != "" || strings.Contains(r.Stderr, "Invalid request") {
 			t.Errorf("%v speaks the API's language (%q): %s", tc.args, word, r.Stderr)
 		}
-		r = runArgs(t, append(args, "--json")...)
+		r = runCLI(t, append(args, "--json")...)
 		r.Expect(t, exitError)
 		var p api.Problem
 		if err := json.Unmarshal([]byte(r.Stderr), &p); err != nil || p.Code != tc.code || p.Status == 0 || r.Stdout != "" {
@@ -249,20 +249,20 @@ func checkErrors(t *testing.T) {
 		}
 	}
 	nowhere := []string{"sku", "get", "demo", "--ops-url", "http://127.0.0.1:1"}
-	runArgs(t, nowhere...).Expect(t, exitError, "http://127.0.0.1:1", "--ops-url")
-	r := runArgs(t, append(nowhere, "--json")...)
+	runCLI(t, nowhere...).Expect(t, exitError, "http://127.0.0.1:1", "--ops-url")
+	r := runCLI(t, append(nowhere, "--json")...)
 	r.Expect(t, exitError, `{"type":"about:blank","title":"The command failed","detail":"cannot reach`, "http://127.0.0.1:1")
-	runArgs(t, "sku", "get", "--json").Expect(t, exitUsage, "Try: stockade sku get --help")
-	runArgs(t, "sku", "set", "shoes", "--if-match", "0").Expect(t, exitUsage, "--if-match")
+	runCLI(t, "sku", "get", "--json").Expect(t, exitUsage, "Try: stockade sku get --help")
+	runCLI(t, "sku", "set", "shoes", "--if-match", "0").Expect(t, exitUsage, "--if-match")
 }
 
-// TestDataDirectoryRemembers starts dev on the data of another size.
-func TestDataDirectoryRemembers(t *testing.T) {
+// TestDevReusesStoredSettings starts dev on the data of another size.
+func TestDevReusesStoredSettings(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	r := startArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--nodes", "1", "--shards", "3", "--retention", "5m")...)
+	r := startCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--nodes", "1", "--shards", "3", "--retention", "5m")...)
 	r.stop(t, exitOK)
 	// Settings that are not given keep their values.
-	r = startArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir)...)
+	r = startCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir)...)
 	var cluster api.Cluster
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, r.addrs.Ops, "/v1/cluster", "", nil).Decode(t, &cluster)
 	r.stop(t, exitOK)
@@ -273,9 +273,9 @@ func TestDataDirectoryRemembers(t *testing.T) {
 		t.Errorf("a retention of %v s, want 300", cluster.RetentionSeconds)
 	}
 	// Settings that are given must match.
-	runArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--nodes", "3")...).Expect(t, exitError, dir, "--nodes 1")
-	runArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--shards", "4")...).Expect(t, exitError, dir, "--shards 3")
-	runArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--retention", "15m")...).Expect(t, exitError, "--retention 5m0s")
+	runCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--nodes", "3")...).Expect(t, exitError, dir, "--nodes 1")
+	runCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--shards", "4")...).Expect(t, exitError, dir, "--shards 3")
+	runCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--retention", "15m")...).Expect(t, exitError, "--retention 5m0s")
 }
 
 func TestPortInUse(t *testing.T) {
@@ -287,7 +287,7 @@ func TestPortInUse(t *testing.T) {
 	addr := l.Addr().String()
 	for _, name := range []string{"http", "ops", "peer", "gossip"} {
 		args := append(clitest.OnFreePorts("dev"), "--"+name, addr)
-		runArgs(t, args...).Expect(t, exitError, addr, "--"+name, "the port is in use")
+		runCLI(t, args...).Expect(t, exitError, addr, "--"+name, "the port is in use")
 	}
 	// The ports that are not given follow from those that are.
 	host := clitest.LoopbackPrefix() + "1"
@@ -296,17 +296,17 @@ func TestPortInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = second.Close() }()
-	runArgs(t, "dev", "--http", host+":8410", "--ops", host+":0").Expect(t, exitError, host+":8412", "--peer")
-	runArgs(t, "dev", "--http", host+":8400", "--ops", host+":0").Expect(t, exitError, host+":8412", "--peer", "10 ports higher")
+	runCLI(t, "dev", "--http", host+":8410", "--ops", host+":0").Expect(t, exitError, host+":8412", "--peer")
+	runCLI(t, "dev", "--http", host+":8400", "--ops", host+":0").Expect(t, exitError, host+":8412", "--peer", "10 ports higher")
 	// Nodes on one machine that would share a gossip port say so before they form a cluster.
-	runArgs(t, clitest.OnFreePorts("node", "--id", "a", "--initial-cluster", "a=127.0.0.1:1,b=127.0.0.1:2", "--data-dir", t.TempDir(), "--gossip", addr)...).
+	runCLI(t, clitest.OnFreePorts("node", "--id", "a", "--initial-cluster", "a=127.0.0.1:1,b=127.0.0.1:2", "--data-dir", t.TempDir(), "--gossip", addr)...).
 		Expect(t, exitError, addr, "--gossip", "the port is in use")
 }
 
 // checkDoctor examines a running dev.
 func checkDoctor(t *testing.T) {
 	t.Helper()
-	r := runArgs(t, "doctor", "--json", "--data-dir", t.TempDir())
+	r := runCLI(t, "doctor", "--json", "--data-dir", t.TempDir())
 	r.Expect(t, exitOK)
 	findings := make(map[string]doctor.Finding)
 	for line := range strings.Lines(r.Stdout) {
@@ -324,7 +324,7 @@ func checkDoctor(t *testing.T) {
 	if !strings.Contains(findings["data-dir"].Message, "a write with fsync takes ") {
 		t.Errorf("the disk: %+v", findings["data-dir"])
 	}
-	r = runArgs(t, "doctor", "--ops-url", "http://127.0.0.1:1", "--ops-url", os.Getenv("STOCKADE_OPS_URL"))
+	r = runCLI(t, "doctor", "--ops-url", "http://127.0.0.1:1", "--ops-url", os.Getenv("STOCKADE_OPS_URL"))
 	if r.Code != exitError || r.Stderr != "" || !strings.Contains(r.Stdout, "problem  ops-url     request failed: http://127.0.0.1:1: ") || !strings.Contains(r.Stdout, "all nodes are running and can reach each other") {
 		t.Errorf("exit code %d, %s%s", r.Code, r.Stderr, r.Stdout)
 	}

@@ -30,12 +30,12 @@ const (
 
 // TestConfigurationPage compares the page's table of settings with the code.
 func TestConfigurationPage(t *testing.T) {
-	checkTable(t, "configuration.md", tableBegin, tableEnd, settingsTable())
+	checkGeneratedTable(t, "configuration.md", tableBegin, tableEnd, settingsTable())
 }
 
-// checkTable compares the generated part of a page, between two markers, or
+// checkGeneratedTable compares the generated part of a page, between two markers, or
 // rewrites it.
-func checkTable(t *testing.T, name, begin, end, table string) {
+func checkGeneratedTable(t *testing.T, name, begin, end, table string) {
 	t.Helper()
 	path := filepath.Join(docsDir, name)
 	page := testfile.Read(t, path)
@@ -91,23 +91,23 @@ func scopeNames(s settings.Scope) string {
 	return strings.Join(names, ", ")
 }
 
-// invocation matches a run of the program in a document, to the end of its line
+// invocationPattern matches a run of the program in a document, to the end of its line
 // or its code span; a backslash continues the line.
-var invocation = regexp.MustCompile("(?:stockade|\\./cmd/stockade|bin/stockade) ((?:[a-z]+ ?)+[^`\n]*(?:\\\\\n[^`\n]*)*)")
+var invocationPattern = regexp.MustCompile("(?:stockade|\\./cmd/stockade|bin/stockade) ((?:[a-z]+ ?)+[^`\n]*(?:\\\\\n[^`\n]*)*)")
 
-// otherPrograms are runs of programs whose arguments are named stockade.
-var otherPrograms = regexp.MustCompile("(?:helm|kubectl) [^`\n]*")
+// otherProgramPattern are runs of programs whose arguments are named stockade.
+var otherProgramPattern = regexp.MustCompile("(?:helm|kubectl) [^`\n]*")
 
-var flagName = regexp.MustCompile(`--([a-z][a-z-]*)`)
+var flagNamePattern = regexp.MustCompile(`--([a-z][a-z-]*)`)
 
 func TestDocumentedFlagsExist(t *testing.T) {
 	known := make(map[string]bool)
 	eachCommand(newRootCommand(), func(c *cobra.Command) {
 		c.Flags().VisitAll(func(f *pflag.Flag) { known[f.Name] = true })
 	})
-	for _, path := range documents(t) {
-		for _, line := range invocation.FindAllString(otherPrograms.ReplaceAllString(testfile.Read(t, path), ""), -1) {
-			for _, name := range flagName.FindAllStringSubmatch(line, -1) {
+	for _, path := range documentPaths(t) {
+		for _, line := range invocationPattern.FindAllString(otherProgramPattern.ReplaceAllString(testfile.Read(t, path), ""), -1) {
+			for _, name := range flagNamePattern.FindAllStringSubmatch(line, -1) {
 				if !known[name[1]] && name[1] != "help" {
 					t.Errorf("%s: %q: there is no flag --%s", path, strings.TrimSpace(line), name[1])
 				}
@@ -123,7 +123,7 @@ func TestDocumentedCommandsExist(t *testing.T) {
 		known[c.Name()] = true
 	}
 	mention := regexp.MustCompile("(?m)(?:`|^|\"|run \\./cmd/)stockade ([a-z]+)")
-	for _, path := range documents(t) {
+	for _, path := range documentPaths(t) {
 		for _, match := range mention.FindAllStringSubmatch(testfile.Read(t, path), -1) {
 			if !known[match[1]] {
 				t.Errorf("%s: there is no command %q", path, match[1])
@@ -132,7 +132,7 @@ func TestDocumentedCommandsExist(t *testing.T) {
 	}
 }
 
-func documents(t *testing.T) []string {
+func documentPaths(t *testing.T) []string {
 	t.Helper()
 	all := []string{"../../README.md", "../../CHANGELOG.md", "../../SECURITY.md"}
 	for _, pattern := range []string{"*.md", "*/*.md"} {
@@ -158,7 +158,7 @@ func TestHelp(t *testing.T) {
 		if slices.Contains(strings.Fields(c.CommandPath()), "completion") {
 			return // cobra's own
 		}
-		r := runArgs(t, append(strings.Fields(c.CommandPath()), "--help")[1:]...)
+		r := runCLI(t, append(strings.Fields(c.CommandPath()), "--help")[1:]...)
 		r.Expect(t, exitOK)
 		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
 			t.Errorf("%s: the short help is %q", c.CommandPath(), c.Short)
@@ -174,7 +174,7 @@ func TestHelp(t *testing.T) {
 // TestHelpOfDev compares a whole help text, as an example of all.
 func TestHelpOfDev(t *testing.T) {
 	t.Setenv("COLUMNS", "")
-	r := runArgs(t, "dev", "--help")
+	r := runCLI(t, "dev", "--help")
 	r.Expect(t, exitOK)
 	path := filepath.Join("testdata", "dev-help.txt")
 	if *update {
@@ -188,7 +188,7 @@ func TestHelpOfDev(t *testing.T) {
 }
 
 func TestVersion(t *testing.T) {
-	r := runArgs(t, "version")
+	r := runCLI(t, "version")
 	r.Expect(t, exitOK)
 	if !strings.HasPrefix(r.Stdout, "stockade ") || strings.Count(r.Stdout, "\n") != 1 {
 		t.Errorf("version prints %q", r.Stdout)
@@ -197,28 +197,28 @@ func TestVersion(t *testing.T) {
 
 func TestExplain(t *testing.T) {
 	for _, code := range problemCodes() {
-		r := runArgs(t, "explain", code)
+		r := runCLI(t, "explain", code)
 		r.Expect(t, exitOK)
 		if !strings.HasPrefix(r.Stdout, code+" ") {
 			t.Errorf("explain %s prints %q", code, r.Stdout)
 		}
 	}
-	list := runArgs(t, "explain")
+	list := runCLI(t, "explain")
 	list.Expect(t, exitOK)
 	if got, want := strings.Count(list.Stdout, "\n"), len(problemCodes()); got != want {
 		t.Errorf("explain lists %d codes, want %d:\n%s", got, want, list.Stdout)
 	}
-	runArgs(t, "explain", "/problems/not-ready").Expect(t, exitOK)
-	conflicts := runArgs(t, "explain", "409")
+	runCLI(t, "explain", "/problems/not-ready").Expect(t, exitOK)
+	conflicts := runCLI(t, "explain", "409")
 	conflicts.Expect(t, exitOK)
 	if !strings.Contains(conflicts.Stdout, "insufficient-stock ") || strings.Contains(conflicts.Stdout, "not-ready ") {
 		t.Errorf("explain 409 prints %s", conflicts.Stdout)
 	}
-	runArgs(t, "explain", "402").Expect(t, exitError, "402", "stockade explain")
+	runCLI(t, "explain", "402").Expect(t, exitError, "402", "stockade explain")
 	for _, typed := range []string{"sold-out", "soldout"} {
-		if r := runArgs(t, "explain", typed); !strings.HasPrefix(r.Stdout, "insufficient-stock") {
+		if r := runCLI(t, "explain", typed); !strings.HasPrefix(r.Stdout, "insufficient-stock") {
 			t.Errorf("%s is explained by %s", typed, r.Stdout)
 		}
 	}
-	runArgs(t, "explain", "insufficient-stok").Expect(t, exitError, `did you mean "insufficient-stock"?`)
+	runCLI(t, "explain", "insufficient-stok").Expect(t, exitError, `did you mean "insufficient-stock"?`)
 }

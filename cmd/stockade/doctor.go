@@ -44,15 +44,15 @@ small temporary file there to measure fsync latency. Each sale waits for two fsy
 		findings := doctor.Examine(cmd.Context(), client, s.OpsURLs(), s.Text("data-dir"))
 		if wantsJSON(cmd) { // one a line
 			for _, f := range findings {
-				if err := output(cmd, f, nil); err != nil {
+				if err := printDocument(cmd, f, nil); err != nil {
 					return err
 				}
 			}
-		} else if err := output(cmd, findings, showFindings); err != nil {
+		} else if err := printDocument(cmd, findings, showFindings); err != nil {
 			return err
 		}
 		if slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Level == doctor.LevelProblem }) {
-			return errReported
+			return errAlreadyReported
 		}
 		return nil
 	})
@@ -66,7 +66,7 @@ func showFindings(w io.Writer, findings []doctor.Finding) {
 			fmt.Fprintf(w, ", since %s", f.Since)
 		}
 		if f.Action != "" {
-			fmt.Fprintf(w, ". %s.%s", f.Action, helps(f.Command, f.Nodes, f.Runbook))
+			fmt.Fprintf(w, ". %s.%s", f.Action, formatRemedy(f.Command, f.Nodes, f.Runbook))
 		}
 		fmt.Fprintln(w)
 	}

@@ -57,11 +57,11 @@ and another takes over if that process exits.`,
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&e.targets, "target", nil, "data port of a node to read from, as `HOST:PORT`; the other nodes are discovered from it (repeatable; default: all nodes of the cluster)")
-	f.StringVar(&e.to, "to", "", "forward events to this `DESTINATION` (default: print them)")
-	f.StringVar(&e.after, "after", "", "start after the event with this `CURSOR`; 0 starts with a snapshot of the current state (default: now, or 0 for PostgreSQL)")
-	f.StringVar(&e.secrets, "secrets", "", "`FILE` that contains the webhook signing secrets")
-	f.StringVar(&e.state, "state", "", "`FILE` that stores the webhook's delivery progress")
-	f.StringVar(&e.metrics, "metrics", "", "serve /metrics on `HOST:PORT`")
+	f.StringVar(&e.destination, "to", "", "forward events to this `DESTINATION` (default: print them)")
+	f.StringVar(&e.startCursor, "after", "", "start after the event with this `CURSOR`; 0 starts with a snapshot of the current state (default: now, or 0 for PostgreSQL)")
+	f.StringVar(&e.secretsFile, "secrets", "", "`FILE` that contains the webhook signing secrets")
+	f.StringVar(&e.stateFile, "state", "", "`FILE` that stores the webhook's delivery progress")
+	f.StringVar(&e.metricsAddr, "metrics", "", "serve /metrics on `HOST:PORT`")
 	for _, name := range []string{"to", "secrets", "state"} {
 		_ = cmd.RegisterFlagCompletionFunc(name, completeFiles)
 	}
@@ -74,59 +74,59 @@ const postgresTimeout = time.Minute
 
 // eventsCommand shows events or brings them elsewhere.
 type eventsCommand struct {
-	targets                            []string
-	to, after, secrets, state, metrics string
+	targets                                                       []string
+	destination, startCursor, secretsFile, stateFile, metricsAddr string
 }
 
 func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
-	hook := strings.HasPrefix(e.to, "https://") || strings.HasPrefix(e.to, "http://")
+	isWebhook := strings.HasPrefix(e.destination, "https://") || strings.HasPrefix(e.destination, "http://")
 	switch {
-	case hook != (e.secrets != "") || hook != (e.state != ""):
-		return usagef(cmd, "--secrets and --state are both required for a webhook, and are not allowed for other destinations")
-	case e.to == "" && e.metrics != "":
-		return usagef(cmd, "--metrics requires --to")
+	case isWebhook != (e.secretsFile != "") || isWebhook != (e.stateFile != ""):
+		return usageErrorf(cmd, "--secrets and --state are both required for a webhook, and are not allowed for other destinations")
+	case e.destination == "" && e.metricsAddr != "":
+		return usageErrorf(cmd, "--metrics requires --to")
 	}
 	c, err := e.connect(cmd, s)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if e.to == "" {
-		return e.print(cmd, c)
+	if e.destination == "" {
+		return e.printEvents(cmd, c)
 	}
 	log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
-	w := &sink.Worker{Events: c.Events, First: e.after, Log: log}
+	w := &sink.Worker{Events: c.Events, First: e.startCursor, Log: log}
 	switch {
-	case hook:
-		if _, err := os.Stat(e.secrets); err != nil { // later it may be away for a moment, while it is replaced
-			return usagef(cmd, "--secrets: %v", err)
+	case isWebhook:
+		if _, err := os.Stat(e.secretsFile); err != nil { // later it may be away for a moment, while it is replaced
+			return usageErrorf(cmd, "--secrets: %v", err)
 		}
-		w.Sink = &sink.Webhook{URL: e.to, State: e.state, Secrets: e.secrets, Log: log}
-	case strings.HasPrefix(e.to, "postgres://") || strings.HasPrefix(e.to, "postgresql://"):
-		w.Sink = &sink.Postgres{URL: e.to, Timeout: postgresTimeout, Owns: owns(c)}
-		if e.after == "" {
+		w.Sink = &sink.Webhook{URL: e.destination, State: e.stateFile, Secrets: e.secretsFile, Log: log}
+	case strings.HasPrefix(e.destination, "postgres://") || strings.HasPrefix(e.destination, "postgresql://"):
+		w.Sink = &sink.Postgres{URL: e.destination, Timeout: postgresTimeout, Owns: reservationOwnershipCheck(c)}
+		if e.startCursor == "" {
 			w.First = client.Present
 		}
 	default:
-		w.Sink = &sink.File{Path: e.to}
+		w.Sink = &sink.File{Path: e.destination}
 	}
 	registry := server.NewRegistry(buildVersion())
 	w.Register(registry)
-	if e.metrics != "" {
-		if err := server.ServeMetrics(cmd.Context(), e.metrics, registry, log); err != nil {
+	if e.metricsAddr != "" {
+		if err := server.ServeMetrics(cmd.Context(), e.metricsAddr, registry, log); err != nil {
 			return err
 		}
 	}
 	return w.Run(cmd.Context())
 }
 
-// owns asks a cluster whether the id of a reservation is one of its own, be it forgotten or not for this token. Only of
+// reservationOwnershipCheck asks a cluster whether the id of a reservation is one of its own, be it forgotten or not for this token. Only of
 // others it says that the id is wrong.
-func owns(c *client.Client) func(ctx context.Context, id string) (bool, error) {
+func reservationOwnershipCheck(c *client.Client) func(ctx context.Context, id string) (bool, error) {
 	return func(ctx context.Context, id string) (bool, error) {
 		_, err := c.Reservation(ctx, id)
-		if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Final {
-			return !errors.Is(err, client.ReservationNotFound) || len(refusal.Problem.Errors) == 0, nil
+		if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Final {
+			return !errors.Is(err, client.ReservationNotFound) || len(rejection.Problem.Errors) == 0, nil
 		}
 		return true, err
 	}
@@ -135,11 +135,11 @@ func owns(c *client.Client) func(ctx context.Context, id string) (bool, error) {
 // connect makes a client of the nodes that were named, or else of all.
 func (e *eventsCommand) connect(cmd *cobra.Command, s settings.Values) (c *client.Client, err error) {
 	if len(e.targets) == 0 {
-		if e.targets, err = dataPorts(cmd); err != nil {
+		if e.targets, err = fetchDataPortAddrs(cmd); err != nil {
 			return nil, err
 		}
 	}
-	secure, err := s.ClientTLS()
+	tlsConfig, err := s.ClientTLS()
 	if err != nil {
 		return nil, err
 	}
@@ -147,36 +147,36 @@ func (e *eventsCommand) connect(cmd *cobra.Command, s settings.Values) (c *clien
 	if err != nil {
 		return nil, err
 	}
-	if c, err = client.New(client.Config{Nodes: e.targets, TLS: secure, Token: token}); err != nil {
-		return nil, usagef(cmd, "--target: %v", err)
+	if c, err = client.New(client.Config{Nodes: e.targets, TLS: tlsConfig, Token: token}); err != nil {
+		return nil, usageErrorf(cmd, "--target: %v", err)
 	}
 	return c, nil
 }
 
-// dataPorts asks the administration API for the nodes that are there.
-func dataPorts(cmd *cobra.Command) (found []string, err error) {
-	body, err := fetch(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
-	var all api.Cluster
+// fetchDataPortAddrs asks the administration API for the nodes that are there.
+func fetchDataPortAddrs(cmd *cobra.Command) (addrs []string, err error) {
+	body, err := callAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
+	var cluster api.Cluster
 	if err == nil {
-		err = decode(body, &all)
+		err = decodeResponse(body, &cluster)
 	}
-	for _, n := range all.Nodes {
+	for _, n := range cluster.Nodes {
 		if n.Alive {
-			found = append(found, n.HTTP)
+			addrs = append(addrs, n.HTTP)
 		}
 	}
-	return found, err
+	return addrs, err
 }
 
-// print shows events until the command is stopped.
-func (e *eventsCommand) print(cmd *cobra.Command, c *client.Client) error {
-	encode := json.NewEncoder(cmd.OutOrStdout())
-	for event, err := range c.Events(cmd.Context(), e.after) {
+// printEvents shows events until the command is stopped.
+func (e *eventsCommand) printEvents(cmd *cobra.Command, c *client.Client) error {
+	encoder := json.NewEncoder(cmd.OutOrStdout())
+	for event, err := range c.Events(cmd.Context(), e.startCursor) {
 		if cmd.Context().Err() != nil {
 			return nil
 		}
 		if err == nil && event.Type != "" {
-			err = encode.Encode(&event)
+			err = encoder.Encode(&event)
 		}
 		if err != nil {
 			return err

@@ -32,56 +32,56 @@ argument, it lists all codes.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			all := problems.All()
 			if len(args) == 0 {
-				return output(cmd, all, showCodes)
+				return printDocument(cmd, all, showCodes)
 			}
 			if status, err := strconv.Atoi(args[0]); err == nil {
 				all = slices.DeleteFunc(all, func(e api.Explanation) bool { return e.Status != status })
 				if len(all) == 0 {
 					return fmt.Errorf(`no error code has HTTP status %d; run "stockade explain" to list all codes`, status)
 				}
-				return output(cmd, all, showCodes)
+				return printDocument(cmd, all, showCodes)
 			}
 			code := strings.TrimPrefix(args[0], "/problems/") // the type field of an answer
 			explanation, ok := problems.Explain(code)
-			if about := aboutWords(all, code); !ok && len(about) > 1 {
-				return output(cmd, about, showCodes)
-			} else if !ok && len(about) == 1 {
-				explanation = about[0]
+			if matches := searchExplanations(all, code); !ok && len(matches) > 1 {
+				return printDocument(cmd, matches, showCodes)
+			} else if !ok && len(matches) == 1 {
+				explanation = matches[0]
 			} else if !ok {
-				return unknownCode(code)
+				return unknownCodeError(code)
 			}
-			_, err := fmt.Fprint(cmd.OutOrStdout(), explanationText(explanation, textWidth(cmd.OutOrStdout())))
+			_, err := fmt.Fprint(cmd.OutOrStdout(), formatExplanation(explanation, textWidth(cmd.OutOrStdout())))
 			return err
 		},
 	}
 }
 
-// unknownCode returns the error for a code that does not exist.
-func unknownCode(typed string) error {
-	candidates := make(map[string]candidate)
+// unknownCodeError returns the error for a code that does not exist.
+func unknownCodeError(typed string) error {
+	candidates := make(map[string]suggestionCandidate)
 	for _, code := range problemCodes() {
-		candidates[code] = candidate{display: strconv.Quote(code)}
+		candidates[code] = suggestionCandidate{display: strconv.Quote(code)}
 	}
 	return fmt.Errorf("unknown error code %q%s", typed, cmp.Or(didYouMean(typed, candidates), `; run "stockade explain" to list all codes`))
 }
 
-// aboutWords finds the explanations that have all words of what was typed, such as sold-out.
-func aboutWords(all []api.Explanation, typed string) []api.Explanation {
+// searchExplanations finds the explanations that have all words of what was typed, such as sold-out.
+func searchExplanations(all []api.Explanation, typed string) []api.Explanation {
 	words := func(text string) []string {
 		return strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) })
 	}
 	wanted := words(typed)
 	return slices.DeleteFunc(all, func(e api.Explanation) bool {
-		there := words(e.Code + " " + e.Title + " " + e.What)
-		if len(wanted) == 1 && len(wanted[0]) > 5 && strings.Contains(strings.Join(there, ""), wanted[0]) { // such as soldout
+		present := words(e.Code + " " + e.Title + " " + e.What)
+		if len(wanted) == 1 && len(wanted[0]) > 5 && strings.Contains(strings.Join(present, ""), wanted[0]) { // such as soldout
 			return false
 		}
-		return len(wanted) == 0 || slices.ContainsFunc(wanted, func(word string) bool { return !slices.Contains(there, word) })
+		return len(wanted) == 0 || slices.ContainsFunc(wanted, func(word string) bool { return !slices.Contains(present, word) })
 	})
 }
 
-// explanationText writes an explanation as plain text, wrapped to width.
-func explanationText(e api.Explanation, width int) string {
+// formatExplanation writes an explanation as plain text, wrapped to width.
+func formatExplanation(e api.Explanation, width int) string {
 	var b strings.Builder
 	b.WriteString(wrap("", e.Code+" (HTTP "+strconv.Itoa(e.Status)+"): "+e.Title, width) + "\n")
 	for _, part := range []struct{ head, text string }{

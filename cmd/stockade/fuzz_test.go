@@ -21,7 +21,7 @@ import (
 
 // Memory limits for showing an answer. An empty shard is three bytes of input; its struct
 // in a growing list and its row of table cells took 254 bytes for each.
-const showPerByte, showAlways = 512, 256 << 10
+const showAllocPerByte, showAllocBase = 512, 256 << 10
 
 // FuzzServerDocument shows arbitrary answers: commands also meet proxies, and other
 // versions.
@@ -38,13 +38,13 @@ func FuzzServerDocument(f *testing.F) {
 		cmd := new(cobra.Command)
 		cmd.SetOut(&out)
 		for name, show := range map[string]func() error{
-			"SKU":          func() error { return printAnswer(cmd, body, showSKU) },
-			"availability": func() error { return printAnswer(cmd, body, showAvailability) },
-			"audit":        func() error { return printAnswer(cmd, body, showAudit) },
+			"SKU":          func() error { return printResponse(cmd, body, showSKU) },
+			"availability": func() error { return printResponse(cmd, body, showAvailability) },
+			"audit":        func() error { return printResponse(cmd, body, showReconciliation) },
 		} {
 			out.Reset()
 			var err error
-			fuzzing.InProportion(t, body, showPerByte, showAlways, func() { err = show() })
+			fuzzing.InProportion(t, body, showAllocPerByte, showAllocBase, func() { err = show() })
 			if err == nil && out.Len() == 0 {
 				t.Errorf("%s: nothing was shown of %q", name, body)
 			}
@@ -54,17 +54,17 @@ func FuzzServerDocument(f *testing.F) {
 		flags.String("if-match", "", "")
 		flags.Int("max-per-buyer", 0, "")
 		var p *admin.Problem
-		if errors.As(err, &p) && p.Code != "invalid-request" && !strings.HasSuffix(vocabulary{flags: flags}.line(p), "(stockade explain "+p.Code+")") {
-			t.Errorf("%q", vocabulary{flags: flags}.line(p))
+		if errors.As(err, &p) && p.Code != "invalid-request" && !strings.HasSuffix(errorTranslator{flags: flags}.formatProblem(p), "(stockade explain "+p.Code+")") {
+			t.Errorf("%q", errorTranslator{flags: flags}.formatProblem(p))
 		}
-		if !json.Valid(document(translated{key: "k", err: err})) || !json.Valid(document(err)) {
-			t.Errorf("no JSON: %s", document(translated{key: "k", err: err}))
+		if !json.Valid(encodeProblem(translatedError{retryKey: "k", err: err})) || !json.Valid(encodeProblem(err)) {
+			t.Errorf("no JSON: %s", encodeProblem(translatedError{retryKey: "k", err: err}))
 		}
 	})
 }
 
-// someObjectives cover each part of a result that measures are computed from.
-const someObjectives = `objectives:
+// sampleObjectives cover each part of a result that measures are computed from.
+const sampleObjectives = `objectives:
 - {measure: reserve.accepted.share, at_least: 0.5}
 - {measure: confirm.unknown.p99_ms, at_most: 5}
 - {measure: windows.worst_p99_ms, at_most: 5}
@@ -79,17 +79,17 @@ func FuzzResultFile(f *testing.F) {
 	f.Add([]byte(`{"format":1,"operations":[{"name":"reserve","outcomes":[{"outcome":"accepted","count":9223372036854775807},{"count":1}]}],"windows":[{"seconds":1e308,"outcomes":{"accepted":-1},"p99_ms":-1e308}]}`))
 	f.Add([]byte(`{"format":2}`))
 	f.Add([]byte(`{"format":1,"windows":[` + strings.Repeat("{},", 2000) + `{}]} and more`))
-	objectives, err := report.ReadObjectives([]byte(someObjectives))
+	objectives, err := report.ReadObjectives([]byte(sampleObjectives))
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var lines, document bytes.Buffer
 		var readErr, lineErr, documentErr error
-		fuzzing.InProportion(t, data, showPerByte, showAlways, func() {
-			r, err := readResult(bytes.NewReader(data), nil)
+		fuzzing.InProportion(t, data, showAllocPerByte, showAllocBase, func() {
+			r, err := readBenchResult(bytes.NewReader(data), nil)
 			if readErr = err; err == nil {
-				lineErr, documentErr = checkResult(&lines, r, objectives, false), checkResult(&document, r, objectives, true)
+				lineErr, documentErr = checkObjectives(&lines, r, objectives, false), checkObjectives(&document, r, objectives, true)
 			}
 		})
 		if readErr != nil {
@@ -103,15 +103,15 @@ func FuzzResultFile(f *testing.F) {
 	})
 }
 
-// answers is an API with a fixed answer, except that the second page of a list is empty and
+// fixedResponseAPI is an API with a fixed answer, except that the second page of a list is empty and
 // the last. It serves one command at a time.
-type answers struct {
+type fixedResponseAPI struct {
 	status int
 	body   []byte
 }
 
 // ServeHTTP implements http.Handler.
-func (a *answers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (a *fixedResponseAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Query().Has("cursor") {
 		_, _ = io.WriteString(w, `{"data":[],"next_cursor":null}`) // ends the list
 		return
@@ -120,15 +120,15 @@ func (a *answers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(a.body) // some statuses have no body
 }
 
-// asking are the commands that read an answer.
-var asking = [][]string{
+// fuzzedCommands are the commands that read an answer.
+var fuzzedCommands = [][]string{
 	{"sku", "get", "demo"}, {"sku", "list"}, {"sku", "availability", "demo"}, {"sku", "audit", "demo"}, {"sku", "restock", "demo", "1"},
 	{"health"}, {"__complete", "sku", "get", "d"}, {"sku", "buyer", "demo", "ann"},
 }
 
 // Memory limits for a command: the command line with its help, and both ends of a
 // connection, took 220 KiB; then some copies of the answer, and showing it.
-const commandPerByte, commandAlways = 2 * showPerByte, 1 << 20
+const commandAllocPerByte, commandAllocBase = 2 * showAllocPerByte, 1 << 20
 
 // FuzzCommands runs commands against arbitrary answers. A command must fail if its request
 // did, and say why.
@@ -141,20 +141,20 @@ func FuzzCommands(f *testing.F) {
 	f.Add(byte(5), false, http.StatusServiceUnavailable, []byte(`{"code":"not-ready","detail":"a\nb"}`))
 	f.Add(byte(6), false, http.StatusOK, []byte(`{"data":[{"sku":"d\n:9"}]}`))
 	f.Add(byte(0), true, http.StatusBadGateway, []byte("<html>"))
-	api := new(answers)
+	api := new(fixedResponseAPI)
 	server := httptest.NewServer(api)
 	f.Cleanup(server.Close)
 	f.Fuzz(func(t *testing.T, which byte, asJSON bool, status int, body []byte) {
 		if api.status, api.body = status, body; status < 200 || status > 599 {
 			return // no server can answer so
 		}
-		args := append(slices.Clone(asking[int(which)%len(asking)]), "--ops-url", server.URL)
+		args := append(slices.Clone(fuzzedCommands[int(which)%len(fuzzedCommands)]), "--ops-url", server.URL)
 		if asJSON && args[0] != "__complete" {
 			args = append(args, "--json")
 		}
 		var stdout, stderr bytes.Buffer
 		var code int
-		fuzzing.InProportion(t, body, commandPerByte, commandAlways, func() { code = run(t.Context(), args, &stdout, &stderr) })
+		fuzzing.InProportion(t, body, commandAllocPerByte, commandAllocBase, func() { code = run(t.Context(), args, &stdout, &stderr) })
 		if args[0] == "__complete" {
 			return // completion is empty without an answer
 		}

@@ -69,8 +69,8 @@ func TestGuideExamples(t *testing.T) {
 		)},
 	} {
 		t.Run(guide.page, func(t *testing.T) {
-			addrs := startArgs(t, clitest.OnFreePorts("dev")...).addrs
-			out := shell(t, pasted(t, "docs/"+guide.page, "", addrs))
+			addrs := startCLI(t, clitest.OnFreePorts("dev")...).addrs
+			out := runShell(t, documentedCommands(t, "docs/"+guide.page, "", addrs))
 			var codes []string
 			for _, match := range regexp.MustCompile(`/problems/([a-z-]+)`).FindAllStringSubmatch(out, -1) {
 				codes = append(codes, match[1])
@@ -90,7 +90,7 @@ func TestGuideExamples(t *testing.T) {
 func printsInOrder(patterns ...string) func(*testing.T, addresses, string) {
 	return func(t *testing.T, _ addresses, out string) {
 		t.Helper()
-		inOrder(t, out, patterns...)
+		expectInOrder(t, out, patterns...)
 	}
 }
 
@@ -173,7 +173,7 @@ func checkRecipes(t *testing.T, addrs addresses, out string) {
 // checkVariantRecipes checks the order from two locations, the limit that three sizes share, and the exchange.
 func checkVariantRecipes(t *testing.T, out string) {
 	t.Helper()
-	inOrder(t, out,
+	expectInOrder(t, out,
 		`"lines":\[{"sku":"vase:hamburg","quantity":1},{"sku":"vase:munich","quantity":2}\]`,
 		`"lines":\[{"sku":"vase:munich","quantity":1}\]`,
 		`"total":{"available":27,"in_stock":27}`,
@@ -185,7 +185,7 @@ func checkVariantRecipes(t *testing.T, out string) {
 // checkPreorderRecipe follows a pre-order from its sale to its shipment.
 func checkPreorderRecipe(t *testing.T, addrs addresses, out string) {
 	t.Helper()
-	inOrder(t, out,
+	expectInOrder(t, out,
 		`"available":3,"in_stock":0,[^}]*"expected_at":"2030-03-01T`,
 		`"status":"confirmed"[^\n]*?"buyer_id":"b-40"[^\n]*?"backordered":\[{"sku":"game","quantity":1}`,
 		`"status":"waiting","lines":\[{"sku":"game"`,
@@ -195,10 +195,10 @@ func checkPreorderRecipe(t *testing.T, addrs addresses, out string) {
 		`"sku":"game"[^}]*"short":0,"on_hand":1,"available":1,"reserved":1,"committed":2,[^}]*"backordered":2`,
 	)
 	t.Setenv("STOCKADE_OPS_URL", "http://"+addrs.Ops)
-	if r := runArgs(t, "sku", "preorders", "game", "--waiting"); !strings.HasSuffix(r.Stdout, "2 × game  1 × game\n") {
+	if r := runCLI(t, "sku", "preorders", "game", "--waiting"); !strings.HasSuffix(r.Stdout, "2 × game  1 × game\n") {
 		t.Errorf("the list of waiting pre-orders is wrong: %+v", r)
 	}
-	if r := runArgs(t, "sku", "preorders", "gmae"); r.Code == exitOK {
+	if r := runCLI(t, "sku", "preorders", "gmae"); r.Code == exitOK {
 		t.Errorf("listing the pre-orders of an unknown SKU succeeds: %+v", r)
 	}
 }
@@ -212,7 +212,7 @@ func checkSKUGuide(t *testing.T, addrs addresses, _ string) {
 // checkBackorderGuide checks that the order is backordered, is listed as ready after the restock, and ships.
 func checkBackorderGuide(t *testing.T, _ addresses, out string) {
 	t.Helper()
-	inOrder(t, out, `"backordered":\[{"sku":"lamp","quantity":2}\]`, `{"data":\[{[^\n]*"ready_at"`, `"shipped":\[{"sku":"lamp","quantity":3}\]`)
+	expectInOrder(t, out, `"backordered":\[{"sku":"lamp","quantity":2}\]`, `{"data":\[{[^\n]*"ready_at"`, `"shipped":\[{"sku":"lamp","quantity":3}\]`)
 }
 
 // stockLevels are the quantities of a SKU that a checkout changes.
@@ -285,15 +285,15 @@ func (o guideOrder) withReservation(t *testing.T, addrs addresses) guideOrder {
 	}
 }
 
-// act sends an action without a body, such as "confirm", for the order's reservation, and checks the status.
-func (o guideOrder) act(t *testing.T, addrs addresses, action string, wantStatus int) {
+// sendAction sends an action without a body, such as "confirm", for the order's reservation, and checks the status.
+func (o guideOrder) sendAction(t *testing.T, addrs addresses, action string, wantStatus int) {
 	t.Helper()
 	apitest.MustCall(t, wantStatus, http.MethodPost, addrs.HTTP, "/v1/reservations/"+o.reservationID+"/"+action, "", nil)
 }
 
 // TestGuideCheckout runs the checkout of docs/checkout.md through the failures that the guide says it handles.
 func TestGuideCheckout(t *testing.T) {
-	addrs := startArgs(t, clitest.OnFreePorts("dev")...).addrs
+	addrs := startCLI(t, clitest.OnFreePorts("dev")...).addrs
 	// Each order takes the last two units of its own SKU, so a leftover reservation would block the next checkout.
 	newOrder := func(t *testing.T, sku string, ttlSeconds int64) guideOrder {
 		t.Helper()
@@ -304,11 +304,11 @@ func TestGuideCheckout(t *testing.T) {
 
 	t.Run("a second checkout gets live units", func(t *testing.T) {
 		first := newOrder(t, "twice", 600).withReservation(t, addrs)
-		first.act(t, addrs, "cancel", http.StatusOK)
+		first.sendAction(t, addrs, "cancel", http.StatusOK)
 		second := first.withReservation(t, addrs)
 		wantStockLevels(t, addrs, "twice", stockLevels{reserved: 2})
-		second.act(t, addrs, "confirm", http.StatusOK)
-		second.act(t, addrs, "confirm", http.StatusOK) // The worker lost the first response.
+		second.sendAction(t, addrs, "confirm", http.StatusOK)
+		second.sendAction(t, addrs, "confirm", http.StatusOK) // The worker lost the first response.
 		wantStockLevels(t, addrs, "twice", stockLevels{committed: 2})
 	})
 
@@ -339,7 +339,7 @@ func TestGuideCheckout(t *testing.T) {
 		order.leaveCheckout(t, addrs)
 		wantStockLevels(t, addrs, "login", stockLevels{available: 2})
 		order.cart.BuyerID = "customer"
-		order.withReservation(t, addrs).act(t, addrs, "confirm", http.StatusOK)
+		order.withReservation(t, addrs).sendAction(t, addrs, "confirm", http.StatusOK)
 		wantStockLevels(t, addrs, "login", stockLevels{committed: 2})
 	})
 
@@ -352,8 +352,8 @@ func TestGuideCheckout(t *testing.T) {
 		late := newOrder(t, "late", 1).withReservation(t, addrs)
 		wantStockLevels(t, addrs, "late", stockLevels{available: 2})
 		apitest.MustCall(t, http.StatusCreated, http.MethodPost, addrs.HTTP, "/v1/reservations", "other-order", api.ReserveRequest{SKU: "late", Quantity: 2})
-		late.act(t, addrs, "confirm", http.StatusGone)
-		late.act(t, addrs, "cancel", http.StatusOK)
+		late.sendAction(t, addrs, "confirm", http.StatusGone)
+		late.sendAction(t, addrs, "cancel", http.StatusOK)
 		wantStockLevels(t, addrs, "late", stockLevels{reserved: 2})
 	})
 }
@@ -361,7 +361,7 @@ func TestGuideCheckout(t *testing.T) {
 // TestGuideSameSecondCount checks the examples in docs/inventory.md: a count does not include a later movement in the
 // same second, unless the time of the count has no fraction.
 func TestGuideSameSecondCount(t *testing.T) {
-	addrs := startArgs(t, clitest.OnFreePorts("dev")...).addrs
+	addrs := startCLI(t, clitest.OnFreePorts("dev")...).addrs
 	second := time.Now().Add(-time.Minute).Truncate(time.Second)
 	for _, tc := range []struct {
 		sku           string

@@ -18,8 +18,8 @@ import (
 // healthTimeout is shorter than what callers of health checks usually wait.
 const healthTimeout = 2 * time.Second
 
-// healthPause is the time between two questions with --wait.
-const healthPause = 200 * time.Millisecond
+// healthRetryInterval is the time between two questions with --wait.
+const healthRetryInterval = 200 * time.Millisecond
 
 func newHealthCommand() *cobra.Command {
 	var live, asJSON bool
@@ -60,9 +60,9 @@ for a liveness probe that restarts a container.`,
 		}
 		waiting, cancel := context.WithTimeout(cmd.Context(), wait)
 		defer cancel()
-		body, err := healthOf(cmd.Context(), client, r)
-		for err != nil && sleep.For(waiting, healthPause) {
-			body, err = healthOf(cmd.Context(), client, r)
+		body, err := probeHealth(cmd.Context(), client, r)
+		for err != nil && sleep.For(waiting, healthRetryInterval) {
+			body, err = probeHealth(cmd.Context(), client, r)
 		}
 		var p *admin.Problem
 		if errors.As(err, &p) {
@@ -77,7 +77,7 @@ for a liveness probe that restarts a container.`,
 	})
 }
 
-func healthOf(ctx context.Context, client *admin.Client, r admin.Request) ([]byte, error) {
+func probeHealth(ctx context.Context, client *admin.Client, r admin.Request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	body, err := client.Do(ctx, r)

@@ -55,19 +55,19 @@ func printHelp(cmd *cobra.Command, _ []string) {
 	section("Usage:", usage)
 	section("Examples:", cmd.Example)
 	for _, group := range cmd.Groups() {
-		section(group.Title, commandList(cmd, group.ID, width))
+		section(group.Title, formatCommandList(cmd, group.ID, width))
 	}
-	section("Available Commands:", commandList(cmd, "", width))
-	section("Flags:", flagList(cmd.LocalFlags(), width))
-	section("Global Flags:", flagList(cmd.InheritedFlags(), width))
+	section("Available Commands:", formatCommandList(cmd, "", width))
+	section("Flags:", formatFlagList(cmd.LocalFlags(), width))
+	section("Global Flags:", formatFlagList(cmd.InheritedFlags(), width))
 	if cmd.HasAvailableSubCommands() {
 		b.WriteString("\n" + wrap("", `Use "`+cmd.CommandPath()+` [command] --help" for more information about a command.`, width))
 	}
 	fmt.Fprint(out, b.String())
 }
 
-// commandList lists the subcommands in a group with their summaries.
-func commandList(parent *cobra.Command, groupID string, width int) string {
+// formatCommandList lists the subcommands in a group with their summaries.
+func formatCommandList(parent *cobra.Command, groupID string, width int) string {
 	var b strings.Builder
 	for _, sub := range parent.Commands() {
 		if !sub.Hidden && sub.GroupID == groupID {
@@ -80,8 +80,8 @@ func commandList(parent *cobra.Command, groupID string, width int) string {
 // flagColumn matches a line of pflag's list up to the description.
 var flagColumn = regexp.MustCompile(`^.*  `)
 
-// flagList lists flags with their descriptions.
-func flagList(flags *pflag.FlagSet, width int) string {
+// formatFlagList lists flags with their descriptions.
+func formatFlagList(flags *pflag.FlagSet, width int) string {
 	var b strings.Builder
 	for line := range strings.Lines(flags.FlagUsagesWrapped(width)) {
 		line = strings.TrimRight(line, " \n")
@@ -105,13 +105,13 @@ func reflow(text string, width int) string {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	for len(lines) > 0 {
 		marker := listMarker.FindString(lines[0])
-		if marker == "" && !startsAt(lines[0], 0) {
+		if marker == "" && !hasIndent(lines[0], 0) {
 			b.WriteString(lines[0] + "\n")
 			lines = lines[1:]
 			continue
 		}
 		end := 1
-		for end < len(lines) && startsAt(lines[end], len(marker)) {
+		for end < len(lines) && hasIndent(lines[end], len(marker)) {
 			end++
 		}
 		b.WriteString(wrap(marker, strings.Join(lines[:end], " ")[len(marker):], width))
@@ -120,8 +120,8 @@ func reflow(text string, width int) string {
 	return b.String()
 }
 
-// startsAt reports whether line has text that is indented by exactly indent characters.
-func startsAt(line string, indent int) bool {
+// hasIndent reports whether line has text that is indented by exactly indent characters.
+func hasIndent(line string, indent int) bool {
 	text := strings.TrimLeft(line, " \t")
 	return text != "" && len(line)-len(text) == indent
 }

@@ -13,22 +13,22 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// outputAt runs a command line with COLUMNS set to width, and returns its standard output.
-func outputAt(t *testing.T, width int, args ...string) string {
+// outputAtWidth runs a command line with COLUMNS set to width, and returns its standard output.
+func outputAtWidth(t *testing.T, width int, args ...string) string {
 	t.Helper()
 	t.Setenv("COLUMNS", strconv.Itoa(width))
-	r := runArgs(t, args...)
+	r := runCLI(t, args...)
 	r.Expect(t, exitOK)
 	return r.Stdout
 }
 
-// fixedLines returns the lines of a command's help that must not be wrapped.
-func fixedLines(c *cobra.Command) []string {
+// unwrappableLines returns the lines of a command's help that must not be wrapped.
+func unwrappableLines(c *cobra.Command) []string {
 	fixed := strings.Split(c.Example, "\n")
 	inList := false
 	for line := range strings.SplitSeq(c.Long, "\n") {
 		inList = listMarker.MatchString(line) || inList && line != ""
-		if !inList && !startsAt(line, 0) {
+		if !inList && !hasIndent(line, 0) {
 			fixed = append(fixed, line)
 		}
 	}
@@ -38,10 +38,10 @@ func fixedLines(c *cobra.Command) []string {
 func TestHelpIsWrapped(t *testing.T) {
 	eachCommand(newRootCommand(), func(c *cobra.Command) {
 		args := strings.Fields(c.CommandPath() + " --help")[1:]
-		words := strings.Fields(outputAt(t, maxWidth, args...))
-		fixed := fixedLines(c)
+		words := strings.Fields(outputAtWidth(t, maxWidth, args...))
+		fixed := unwrappableLines(c)
 		for _, width := range []int{60, 80, 100} {
-			help := outputAt(t, width, args...)
+			help := outputAtWidth(t, width, args...)
 			lines := strings.Split(help, "\n")
 			for _, line := range lines {
 				// The lines that cannot be wrapped must fit the default width, except in cobra's own text.
@@ -82,7 +82,7 @@ func checkHelpLists(t *testing.T, c *cobra.Command, help string) {
 func TestExplainIsWrapped(t *testing.T) {
 	for _, width := range []int{60, 100} {
 		for _, code := range problemCodes() {
-			for line := range strings.SplitSeq(outputAt(t, width, "explain", code), "\n") {
+			for line := range strings.SplitSeq(outputAtWidth(t, width, "explain", code), "\n") {
 				if utf8.RuneCountInString(line) > width && len(strings.Fields(line)) > 1 {
 					t.Errorf("explain %s at %d columns: line is too long: %q", code, width, line)
 				}

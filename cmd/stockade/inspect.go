@@ -43,9 +43,9 @@ still changing.`,
 			if err != nil {
 				return err
 			}
-			err = output(cmd, x, showInspection)
+			err = printDocument(cmd, x, showInspection)
 			if err == nil && len(x.Damage) > 0 {
-				err = errReported
+				err = errAlreadyReported
 			}
 			return err
 		},
@@ -59,12 +59,12 @@ still changing.`,
 // showInspection prints it for people, a table for each part.
 func showInspection(w io.Writer, x *inspect.Contents) {
 	if x.Node != nil {
-		showNode(w, x.Node)
+		showInspectedNode(w, x.Node)
 	}
 	if x.Backup != nil {
 		showBackup(w, x.Backup)
 	}
-	list(w, "SHARD\tTERM\tVOTE\tENTRIES\tENTRY TERMS", x.Shards, func(s *inspect.Shard) string {
+	showTable(w, "SHARD\tTERM\tVOTE\tENTRIES\tENTRY TERMS", x.Shards, func(s *inspect.Shard) string {
 		vote := "none"
 		if s.VotedFor != "" {
 			vote = fmt.Sprintf("%s in term %d", s.VotedFor, s.VotedTerm)
@@ -74,24 +74,24 @@ func showInspection(w io.Writer, x *inspect.Contents) {
 		}
 		return fmt.Sprintf("%d\t%d\t%s\t%d to %d\t%d to %d", s.Shard, s.Term, vote, s.First, s.Last, s.FirstTerm, s.LastTerm)
 	})
-	list(w, "SHARD\tSNAPSHOT UP TO\tWRITTEN\tBYTES\tFILE", x.Snapshots, func(s *inspect.Snapshot) string {
+	showTable(w, "SHARD\tSNAPSHOT UP TO\tWRITTEN\tBYTES\tFILE", x.Snapshots, func(s *inspect.Snapshot) string {
 		return fmt.Sprintf("%d\t%d (term %d)\t%v ago\t%d\t%s", s.Shard, s.Index, s.Term, time.Since(s.Written).Round(time.Second), s.Size, s.Path)
 	})
-	list(w, "SEGMENT\tBYTES\tUSED\tFRAMES\tENTRIES", x.Segments, func(s *inspect.Segment) string {
+	showTable(w, "SEGMENT\tBYTES\tUSED\tFRAMES\tENTRIES", x.Segments, func(s *inspect.Segment) string {
 		spare := ""
 		if s.Spare {
 			spare = " (spare)"
 		}
 		return fmt.Sprintf("%s%s\t%d\t%d\t%d\t%d", s.Path, spare, s.Size, s.Used, s.Frames, s.Segment.Entries)
 	})
-	list(w, "SHARD\tENTRY\tTERM\tTYPE\tCOMMANDS", x.Entries, func(e *inspect.Entry) string {
+	showTable(w, "SHARD\tENTRY\tTERM\tTYPE\tCOMMANDS", x.Entries, func(e *inspect.Entry) string {
 		var words []string
 		for _, kind := range slices.Sorted(maps.Keys(e.Commands)) {
 			words = append(words, fmt.Sprintf("%d %s", e.Commands[kind], kind))
 		}
 		return fmt.Sprintf("%d\t%d\t%d\t%s\t%s", e.Shard, e.Index, e.Term, e.Type, strings.Join(words, ", "))
 	})
-	list(w, "SKU\tAVAILABLE\tRESERVED\tCOMMITTED\tIN TRANSIT\tSAFETY STOCK", x.SKUs, func(s *inspect.SKU) string {
+	showTable(w, "SKU\tAVAILABLE\tRESERVED\tCOMMITTED\tIN TRANSIT\tSAFETY STOCK", x.SKUs, func(s *inspect.SKU) string {
 		return fmt.Sprintf("%s\t%d\t%d\t%d\t%d\t%d", s.SKU, s.Available, s.Reserved, s.Committed, s.InTransit, s.SafetyStock)
 	})
 	for _, damage := range x.Damage {
@@ -99,7 +99,7 @@ func showInspection(w io.Writer, x *inspect.Contents) {
 	}
 }
 
-func showNode(w io.Writer, n *inspect.Node) {
+func showInspectedNode(w io.Writer, n *inspect.Node) {
 	fmt.Fprintf(w, "node\t%s (%s), created %s\n", n.ID, n.Incarnation, n.Created)
 	if n.Removed != "" {
 		fmt.Fprintf(w, "removed\t%s\n", n.Removed)
@@ -118,8 +118,8 @@ func showNode(w io.Writer, n *inspect.Node) {
 	}
 }
 
-// list prints a table with a row for each of all, if there are any.
-func list[T any](w io.Writer, columns string, all []T, row func(*T) string) {
+// showTable prints a table with a row for each of all, if there are any.
+func showTable[T any](w io.Writer, columns string, all []T, row func(*T) string) {
 	if len(all) == 0 {
 		return
 	}

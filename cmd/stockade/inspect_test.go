@@ -23,36 +23,36 @@ import (
 // in each of its files. Not a byte may change.
 func TestInspect(t *testing.T) {
 	dir := t.TempDir()
-	r := startArgs(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--nodes", "1", "--shards", "1")...)
+	r := startCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--nodes", "1", "--shards", "1")...)
 	for _, key := range []string{"a", "b", "c"} {
 		apitest.ReserveOne(t, r.addrs.HTTP, "demo", key)
 	}
 	data := filepath.Join(dir, "n1")
 	segment := filepath.Join(data, "journal", "000001.log")
-	if out := runArgs(t, "inspect", data); out.Code != exitOK || !strings.Contains(out.Stdout, "the write-ahead log was not read") {
+	if out := runCLI(t, "inspect", data); out.Code != exitOK || !strings.Contains(out.Stdout, "the write-ahead log was not read") {
 		t.Errorf("of a node that runs: %+v", out)
 	}
-	runArgs(t, "inspect", segment).Expect(t, exitError, "while the node is running: stop the node")
+	runCLI(t, "inspect", segment).Expect(t, exitError, "while the node is running: stop the node")
 	r.stop(t, exitOK)
 	snapshot := takeSnapshot(t, data, r.addrs.Peer)
 
 	before := readTree(t, dir)
-	x := inspected(t, exitOK, data)
+	x := runInspect(t, exitOK, data)
 	if x.Node.ID != "n1" || x.Node.Cluster.Members[0] != "n1="+r.addrs.Peer || len(x.Shards) != 1 || x.Shards[0].Last < 3 || x.Shards[0].LastTerm < 2 ||
 		len(x.Segments) != 1 || x.Segments[0].Spare || len(x.Snapshots) == 0 || x.Snapshots[0].Path != snapshot || x.Snapshots[0].Index == 0 {
 		t.Errorf("of a data directory: %+v", x)
 	}
 	reserves := 0
-	for _, e := range inspected(t, exitOK, segment, "--entries").Entries {
+	for _, e := range runInspect(t, exitOK, segment, "--entries").Entries {
 		reserves += e.Commands["Reserve"]
 	}
 	if reserves != 3 {
 		t.Errorf("%d reservations are in the log, want 3", reserves)
 	}
-	if x := inspected(t, exitOK, snapshot, "--skus"); len(x.SKUs) != 1 || x.SKUs[0] != (inspect.SKU{SKU: "demo", Available: 997, Reserved: 3}) {
+	if x := runInspect(t, exitOK, snapshot, "--skus"); len(x.SKUs) != 1 || x.SKUs[0] != (inspect.SKU{SKU: "demo", Available: 997, Reserved: 3}) {
 		t.Errorf("of a snapshot: %+v", x.SKUs)
 	}
-	out := runArgs(t, "inspect", data)
+	out := runCLI(t, "inspect", data)
 	out.Expect(t, exitOK)
 	for _, want := range []string{"node              n1 (", "\nSHARD  TERM  VOTE ", "\nSHARD  SNAPSHOT UP TO ", "\nSEGMENT "} {
 		if !strings.Contains(out.Stdout, want) {
@@ -61,13 +61,13 @@ func TestInspect(t *testing.T) {
 	}
 	for path, at := range map[string]int{segment: 100, snapshot: 200, filepath.Join(filepath.Dir(snapshot), "meta.json"): 20} {
 		flipBit(t, path, at)
-		for _, look := range []string{data, path} {
-			if filepath.Ext(look) == ".json" {
+		for _, target := range []string{data, path} {
+			if filepath.Ext(target) == ".json" {
 				continue
 			}
-			x := inspected(t, exitError, look)
+			x := runInspect(t, exitError, target)
 			if len(x.Damage) != 1 || !strings.HasPrefix(x.Damage[0], path) || !strings.Contains(x.Damage[0], "To repair the") {
-				t.Errorf("%s is damaged, and %s is told to be: %q", path, look, x.Damage)
+				t.Errorf("%s is damaged, and %s is told to be: %q", path, target, x.Damage)
 			}
 		}
 		flipBit(t, path, at)
@@ -77,13 +77,13 @@ func TestInspect(t *testing.T) {
 			t.Errorf("%s has changed", path)
 		}
 	}
-	runArgs(t, "inspect", dir).Expect(t, exitError, "node.json")
+	runCLI(t, "inspect", dir).Expect(t, exitError, "node.json")
 }
 
-// inspected is what inspect prints as JSON.
-func inspected(t *testing.T, code int, args ...string) (x inspect.Contents) {
+// runInspect is what inspect prints as JSON.
+func runInspect(t *testing.T, code int, args ...string) (x inspect.Contents) {
 	t.Helper()
-	r := runArgs(t, append([]string{"inspect", "--json"}, args...)...)
+	r := runCLI(t, append([]string{"inspect", "--json"}, args...)...)
 	if err := json.Unmarshal([]byte(r.Stdout), &x); err != nil || r.Code != code {
 		t.Fatalf("inspect %v: exit code %d, %v, %s", args, r.Code, err, r.Stderr)
 	}

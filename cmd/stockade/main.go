@@ -26,10 +26,10 @@ import (
 
 // Exit codes.
 const (
-	exitOK    = 0
-	exitError = 1 // the command failed; standard error has one line that says why
-	exitUsage = 2 // the command line is invalid
-	exitHelp  = 3 // a node ended, and would end again: somebody has to see to its data directory
+	exitOK          = 0
+	exitError       = 1 // the command failed; standard error has one line that says why
+	exitUsage       = 2 // the command line is invalid
+	exitNeedsRepair = 3 // a node ended, and would end again: somebody has to see to its data directory
 )
 
 func main() {
@@ -69,24 +69,24 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		err = server.WithOwner(err)
 	}
 	if cmd.Name() == "node" && shard.NeedsHelp(err) {
-		code = exitHelp
+		code = exitNeedsRepair
 	}
 	switch {
-	case errors.Is(err, errReported) || errors.Is(err, server.ErrLogged):
+	case errors.Is(err, errAlreadyReported) || errors.Is(err, server.ErrLogged):
 	case settings.LogsJSON(cmd.Flags()):
 		slog.New(slog.NewJSONHandler(stderr, nil)).Error(err.Error() + advice)
 	case code == exitUsage: // text, because it may be --json that could not be parsed
 		fmt.Fprintf(stderr, "stockade: %v%s\n", err, advice)
 	case wantsJSON(cmd):
-		fmt.Fprintf(stderr, "%s\n", document(err))
+		fmt.Fprintf(stderr, "%s\n", encodeProblem(err))
 	default:
 		fmt.Fprintf(stderr, "stockade: %v\n", err)
 	}
 	return code
 }
 
-// errReported marks an error that the output has already.
-var errReported = errors.New("reported")
+// errAlreadyReported marks an error that the output has already.
+var errAlreadyReported = errors.New("reported")
 
 // usageError is an invalid command line.
 type usageError struct {

@@ -41,16 +41,16 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// runArgs runs the program as main does, with args as they would be typed.
-func runArgs(t *testing.T, args ...string) clitest.Result {
+// runCLI runs the program as main does, with args as they would be typed.
+func runCLI(t *testing.T, args ...string) clitest.Result {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	code := run(t.Context(), args, &stdout, &stderr)
 	return clitest.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
-// running is a run of the program that lasts.
-type running struct {
+// runningCommand is a run of the program that lasts.
+type runningCommand struct {
 	addrs  addresses
 	stdout *clitest.SyncBuffer
 	stderr *clitest.SyncBuffer
@@ -58,13 +58,13 @@ type running struct {
 	code   chan int
 }
 
-// startArgs runs the program in this process and waits until its address file is
+// startCLI runs the program in this process and waits until its address file is
 // there. It is stopped at the end of the test if it still runs.
-func startArgs(t *testing.T, args ...string) *running {
+func startCLI(t *testing.T, args ...string) *runningCommand {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "addrs.json")
 	ctx, cancel := context.WithCancel(t.Context())
-	r := &running{stdout: new(clitest.SyncBuffer), stderr: new(clitest.SyncBuffer), cancel: cancel, code: make(chan int, 1)}
+	r := &runningCommand{stdout: new(clitest.SyncBuffer), stderr: new(clitest.SyncBuffer), cancel: cancel, code: make(chan int, 1)}
 	go func() { r.code <- run(ctx, append(args, "--addr-file", file), r.stdout, r.stderr) }()
 	t.Cleanup(func() { r.stop(t, exitOK) })
 	await.Eventually(t, strings.Join(args, " ")+" is ready", clitest.Timeout, func() error {
@@ -84,7 +84,7 @@ func startArgs(t *testing.T, args ...string) *running {
 }
 
 // stop asks the program to stop, waits, and checks the exit code. Further calls do nothing.
-func (r *running) stop(t *testing.T, want int) {
+func (r *runningCommand) stop(t *testing.T, want int) {
 	t.Helper()
 	r.cancel()
 	select {

@@ -32,22 +32,22 @@ const (
 // that runs. With -update it writes the table. It also looks at the series of a cluster where
 // nothing has happened: their names, how many there are, and those of alerts.
 func TestMetricsPage(t *testing.T) {
-	nodes := metricsCluster(t, 16)
+	nodes := startMetricsCluster(t, 16)
 	registry := nodes[0].Metrics
-	kinds := liveKinds(t, registry)
+	kinds := gatherMetricTypes(t, registry)
 	var rows []string
 	sinks := prometheus.NewRegistry()
 	new(sink.Worker).Register(sinks)
-	for name, kind := range liveKinds(t, sinks) {
+	for name, kind := range gatherMetricTypes(t, sinks) {
 		kinds[name] = kind
 	}
-	for _, d := range append(descriptions(registry), descriptions(sinks)...) {
+	for _, d := range append(metricDescriptions(registry), metricDescriptions(sinks)...) {
 		if m := parseDescription(t, d); strings.HasPrefix(m.name, "stockade_") {
-			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s |\n", m.name, m.kind(kinds), strings.Join(m.labels, ", "), m.help))
+			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s |\n", m.name, m.metricType(kinds), strings.Join(m.labels, ", "), m.help))
 		}
 	}
 	slices.Sort(rows)
-	checkTable(t, "metrics.md", metricsBegin, metricsEnd, "| Name | Type | Labels | Description |\n|---|---|---|---|\n"+strings.Join(slices.Compact(rows), ""))
+	checkGeneratedTable(t, "metrics.md", metricsBegin, metricsEnd, "| Name | Type | Labels | Description |\n|---|---|---|---|\n"+strings.Join(slices.Compact(rows), ""))
 
 	problems, err := testutil.GatherAndLint(registry)
 	if err != nil {
@@ -56,19 +56,19 @@ func TestMetricsPage(t *testing.T) {
 	for _, p := range problems {
 		t.Errorf("%s: %s", p.Metric, p.Text)
 	}
-	checkSeries(t, nodes)
+	checkSeriesCount(t, nodes)
 	checkAlerts(t, nodes)
 }
 
-// metricsCluster runs a new cluster of three nodes until the test ends.
-func metricsCluster(t *testing.T, shards int) []*server.Service {
+// startMetricsCluster runs a new cluster of three nodes until the test ends.
+func startMetricsCluster(t *testing.T, shards int) []*server.Service {
 	t.Helper()
-	p := server.New(flagsOfNode(t), "test", io.Discard)
+	p := server.New(nodeSettings(t), "test", io.Discard)
 	nodes, initial := make([]*server.Service, 3), make([]clusterconfig.Peer, 3)
 	start := func(ctx context.Context) error {
 		for i := range nodes {
 			id := string("abc"[i])
-			s := flagsOfNode(t, clitest.OnFreePorts("--id", id, "--data-dir", t.TempDir(), "--gossip", "127.0.0.1:0", "--shards", strconv.Itoa(shards), "--in-use", strconv.Itoa(shards))...)
+			s := nodeSettings(t, clitest.OnFreePorts("--id", id, "--data-dir", t.TempDir(), "--gossip", "127.0.0.1:0", "--shards", strconv.Itoa(shards), "--in-use", strconv.Itoa(shards))...)
 			var err error
 			if nodes[i], err = p.OpenNode(ctx, s); err != nil {
 				return err
@@ -82,26 +82,26 @@ func metricsCluster(t *testing.T, shards int) []*server.Service {
 		return errors.Join(<-started, <-started, <-started)
 	}
 	ctx, stop := context.WithCancel(t.Context())
-	ready, over := make(chan struct{}), make(chan error, 1)
+	ready, finished := make(chan struct{}), make(chan error, 1)
 	go func() {
-		over <- p.Run(ctx, start, func(context.Context) error { close(ready); return nil })
+		finished <- p.Run(ctx, start, func(context.Context) error { close(ready); return nil })
 	}()
 	select {
 	case <-ready:
-	case err := <-over:
+	case err := <-finished:
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		stop()
-		if err := <-over; err != nil {
+		if err := <-finished; err != nil {
 			t.Error(err)
 		}
 	})
 	return nodes
 }
 
-// flagsOfNode are the settings of a node with some flags.
-func flagsOfNode(t *testing.T, args ...string) settings.Values {
+// nodeSettings are the settings of a node with some flags.
+func nodeSettings(t *testing.T, args ...string) settings.Values {
 	t.Helper()
 	flags := newNodeCommand().Flags()
 	if err := flags.Parse(args); err != nil {
@@ -114,9 +114,9 @@ func flagsOfNode(t *testing.T, args ...string) settings.Values {
 	return s
 }
 
-// descriptions are those of all series that a registry may have, with or without
+// metricDescriptions are those of all series that a registry may have, with or without
 // a value.
-func descriptions(r *prometheus.Registry) (all []*prometheus.Desc) {
+func metricDescriptions(r *prometheus.Registry) (all []*prometheus.Desc) {
 	found := make(chan *prometheus.Desc)
 	go func() {
 		defer close(found)
@@ -128,22 +128,22 @@ func descriptions(r *prometheus.Registry) (all []*prometheus.Desc) {
 	return all
 }
 
-// metric is a row of the table.
-type metric struct {
+// metricRow is a row of the table.
+type metricRow struct {
 	name, help string
 	labels     []string
 }
 
 var (
-	description = regexp.MustCompile(`^Desc\{fqName: ("[^"]*"), help: ("(?:[^"\\]|\\.)*"), .*constLabels: \{(.*)\}, variableLabels: \{(.*)\}\}$`)
-	constLabel  = regexp.MustCompile(`(\w+)="`)
+	metricDescPattern = regexp.MustCompile(`^Desc\{fqName: ("[^"]*"), help: ("(?:[^"\\]|\\.)*"), .*constLabels: \{(.*)\}, variableLabels: \{(.*)\}\}$`)
+	constLabelPattern = regexp.MustCompile(`(\w+)="`)
 )
 
 // parseDescription parses the text form of a description, the only one that it
 // has.
-func parseDescription(t *testing.T, d *prometheus.Desc) (m metric) {
+func parseDescription(t *testing.T, d *prometheus.Desc) (m metricRow) {
 	t.Helper()
-	found := description.FindStringSubmatch(d.String())
+	found := metricDescPattern.FindStringSubmatch(d.String())
 	if found == nil {
 		t.Fatalf("can't read %s", d)
 	}
@@ -153,7 +153,7 @@ func parseDescription(t *testing.T, d *prometheus.Desc) (m metric) {
 	if errName != nil || errHelp != nil || m.help == "" {
 		t.Fatalf("can't read %s", d)
 	}
-	for _, l := range constLabel.FindAllStringSubmatch(found[3], -1) {
+	for _, l := range constLabelPattern.FindAllStringSubmatch(found[3], -1) {
 		m.labels = append(m.labels, l[1])
 	}
 	if found[4] != "" {
@@ -162,8 +162,8 @@ func parseDescription(t *testing.T, d *prometheus.Desc) (m metric) {
 	return m
 }
 
-// liveKinds are the types of the series that have a value.
-func liveKinds(t *testing.T, r *prometheus.Registry) map[string]string {
+// gatherMetricTypes are the types of the series that have a value.
+func gatherMetricTypes(t *testing.T, r *prometheus.Registry) map[string]string {
 	t.Helper()
 	families, err := r.Gather()
 	if err != nil {
@@ -176,8 +176,8 @@ func liveKinds(t *testing.T, r *prometheus.Registry) map[string]string {
 	return kinds
 }
 
-// kind is the type of a metric. Without a value it follows from the name.
-func (m metric) kind(live map[string]string) string {
+// metricType is the type of a metric. Without a value it follows from the name.
+func (m metricRow) metricType(live map[string]string) string {
 	switch kind := live[m.name]; {
 	case kind != "":
 		return kind
@@ -192,8 +192,8 @@ func (m metric) kind(live map[string]string) string {
 // it leads.
 const maxSeries = 1500
 
-// checkSeries counts the series of nodes that have all of 16 shards.
-func checkSeries(t *testing.T, nodes []*server.Service) {
+// checkSeriesCount counts the series of nodes that have all of 16 shards.
+func checkSeriesCount(t *testing.T, nodes []*server.Service) {
 	t.Helper()
 	count := make(map[string]int)
 	total := 0

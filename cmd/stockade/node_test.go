@@ -18,42 +18,42 @@ import (
 func TestNode(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	first := clitest.OnFreePorts("node", "--data-dir", dir)
-	runArgs(t, first...).Expect(t, exitError, dir, "--id ID")
-	runArgs(t, append(first, "--id", "a")...).Expect(t, exitError, "--initial-cluster")
+	runCLI(t, first...).Expect(t, exitError, dir, "--id ID")
+	runCLI(t, append(first, "--id", "a")...).Expect(t, exitError, "--initial-cluster")
 	if err := os.RemoveAll(dir); err != nil { // the second attempt has stored the ID
 		t.Fatal(err)
 	}
-	r := startArgs(t, append(first, "--id", "a", "--initial-cluster", "a=127.0.0.1:1", "--shards", "2")...)
+	r := startCLI(t, append(first, "--id", "a", "--initial-cluster", "a=127.0.0.1:1", "--shards", "2")...)
 	apitest.MustCall(t, http.StatusNotFound, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "", map[string]any{"sku": "none", "quantity": 1})
-	runArgs(t, first...).Expect(t, exitError, dir, "in use")
+	runCLI(t, first...).Expect(t, exitError, dir, "in use")
 	r.stop(t, exitOK)
 	for _, msg := range []string{"msg=ready", "msg=stopping", "msg=stopped"} {
 		if !strings.Contains(r.stderr.String(), msg) {
 			t.Errorf("the log has no %s: %s", msg, r.stderr)
 		}
 	}
-	startArgs(t, first...).stop(t, exitOK)
-	runArgs(t, append(first, "--id", "b")...).Expect(t, exitError, dir, `node "a"`, "--id a")
-	runArgs(t, append(first, "--initial-cluster", "a=127.0.0.1:1,b=127.0.0.1:2")...).Expect(t, exitError, "--initial-cluster")
+	startCLI(t, first...).stop(t, exitOK)
+	runCLI(t, append(first, "--id", "b")...).Expect(t, exitError, dir, `node "a"`, "--id a")
+	runCLI(t, append(first, "--initial-cluster", "a=127.0.0.1:1,b=127.0.0.1:2")...).Expect(t, exitError, "--initial-cluster")
 }
 
 func TestNodeUsage(t *testing.T) {
-	runArgs(t, "node").Expect(t, exitError, "--data-dir DIR")
-	runArgs(t, "router").Expect(t, exitError, "--join ADDR", "--initial-cluster ID=PEER_ADDR")
-	runArgs(t, "router", "--join", "10.0.0.1").Expect(t, exitError, "--join", "HOST:PORT")
-	runArgs(t, "router", "--initial-cluster", "a=127.0.0.1:1", "--gossip", "127.0.0.1:0").Expect(t, exitError, "--join ADDR")
-	runArgs(t, "router", "--join", "127.0.0.1:1", "--gossip", "0.0.0.0:0").Expect(t, exitError, "--gossip 0.0.0.0:0", "--gossip-key-file", "--insecure")
-	runArgs(t, "router", "--join", "127.0.0.1:1", "--gossip-allow", "10.0.0.0").Expect(t, exitError, "--gossip-allow", "10.0.0.0/8")
-	runArgs(t, "router", "--join", "127.0.0.1:1", "--gossip-key-file", "/nowhere").Expect(t, exitError, "/nowhere")
-	runArgs(t, "node", "--data-dir", t.TempDir(), "--peer", "0.0.0.0:0").Expect(t, exitError, "--peer 0.0.0.0:0", "--insecure")
+	runCLI(t, "node").Expect(t, exitError, "--data-dir DIR")
+	runCLI(t, "router").Expect(t, exitError, "--join ADDR", "--initial-cluster ID=PEER_ADDR")
+	runCLI(t, "router", "--join", "10.0.0.1").Expect(t, exitError, "--join", "HOST:PORT")
+	runCLI(t, "router", "--initial-cluster", "a=127.0.0.1:1", "--gossip", "127.0.0.1:0").Expect(t, exitError, "--join ADDR")
+	runCLI(t, "router", "--join", "127.0.0.1:1", "--gossip", "0.0.0.0:0").Expect(t, exitError, "--gossip 0.0.0.0:0", "--gossip-key-file", "--insecure")
+	runCLI(t, "router", "--join", "127.0.0.1:1", "--gossip-allow", "10.0.0.0").Expect(t, exitError, "--gossip-allow", "10.0.0.0/8")
+	runCLI(t, "router", "--join", "127.0.0.1:1", "--gossip-key-file", "/nowhere").Expect(t, exitError, "/nowhere")
+	runCLI(t, "node", "--data-dir", t.TempDir(), "--peer", "0.0.0.0:0").Expect(t, exitError, "--peer 0.0.0.0:0", "--insecure")
 	alone := []string{"node", "--id", "a", "--data-dir", filepath.Join(t.TempDir(), "data"), "--initial-cluster"}
-	runArgs(t, append(alone, "a=192.0.2.7:8402")...).Expect(t, exitError, "--peer 192.0.2.7:8402", "--insecure")
-	runArgs(t, append(alone, "a=127.0.0.1:1,b=127.0.0.1:2", "--join", "127.0.0.1:9")...).Expect(t, exitError, "127.0.0.1:2", "peer address of node b", "--gossip ADDR")
+	runCLI(t, append(alone, "a=192.0.2.7:8402")...).Expect(t, exitError, "--peer 192.0.2.7:8402", "--insecure")
+	runCLI(t, append(alone, "a=127.0.0.1:1,b=127.0.0.1:2", "--join", "127.0.0.1:9")...).Expect(t, exitError, "127.0.0.1:2", "peer address of node b", "--gossip ADDR")
 	foreign := t.TempDir()
 	if err := os.WriteFile(filepath.Join(foreign, "thesis.txt"), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	runArgs(t, clitest.OnFreePorts("node", "--id", "a", "--data-dir", foreign, "--initial-cluster", "a=127.0.0.1:1")...).
+	runCLI(t, clitest.OnFreePorts("node", "--id", "a", "--data-dir", foreign, "--initial-cluster", "a=127.0.0.1:1")...).
 		Expect(t, exitError, foreign, "thesis.txt", "--data-dir")
 }
 
@@ -61,14 +61,14 @@ func TestNodeUsage(t *testing.T) {
 // member of the gossip, each with somebody who is not there. With the same key it is one
 // reservation through all.
 func TestRouter(t *testing.T) {
-	dev := startArgs(t, clitest.OnFreePorts("dev", "--nodes", "1", "--gossip", "127.0.0.1:0")...).addrs
+	dev := startCLI(t, clitest.OnFreePorts("dev", "--nodes", "1", "--gossip", "127.0.0.1:0")...).addrs
 	want := apitest.ReserveOne(t, dev.HTTP, "demo", "key").ID
-	for _, told := range [][]string{
+	for _, discoveryFlags := range [][]string{
 		{"--initial-cluster", "n1=" + dev.Peer + ",gone=127.0.0.1:1"}, {"--join", "127.0.0.1:1," + dev.Gossip},
 	} {
-		router := startArgs(t, append(told, "router", "--http", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--log-format", "json")...)
+		router := startCLI(t, append(discoveryFlags, "router", "--http", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--log-format", "json")...)
 		if got := apitest.ReserveOne(t, router.addrs.HTTP, "demo", "key").ID; got != want {
-			t.Errorf("router %v: reservation %s, not %s", told, got, want)
+			t.Errorf("router %v: reservation %s, not %s", discoveryFlags, got, want)
 		}
 		router.stop(t, exitOK)
 		if !strings.Contains(router.stderr.String(), `"msg":"stopped"`) {
@@ -80,17 +80,17 @@ func TestRouter(t *testing.T) {
 // TestTokens makes the first token of a cluster. From then on everybody wants one, a router beside it too,
 // and commands have it from a file.
 func TestTokens(t *testing.T) {
-	dev := startArgs(t, clitest.OnFreePorts("dev", "--nodes", "1")...).addrs
-	router := startArgs(t, "router", "--http", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--initial-cluster", "n1="+dev.Peer).addrs
+	dev := startCLI(t, clitest.OnFreePorts("dev", "--nodes", "1")...).addrs
+	router := startCLI(t, "router", "--http", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--initial-cluster", "n1="+dev.Peer).addrs
 	token := func(args ...string) clitest.Result {
 		t.Helper()
-		r := runArgs(t, append([]string{"token", "--ops-url", "http://" + router.Ops}, args...)...)
+		r := runCLI(t, append([]string{"token", "--ops-url", "http://" + router.Ops}, args...)...)
 		r.Expect(t, exitOK)
 		return r
 	}
-	runArgs(t, "token", "make", "shop", "--role", "admin", "--sku-prefix", "shop", "--ops-url", "http://"+router.Ops).Expect(t, exitError, "without a SKU prefix")
+	runCLI(t, "token", "make", "shop", "--role", "admin", "--sku-prefix", "shop", "--ops-url", "http://"+router.Ops).Expect(t, exitError, "without a SKU prefix")
 	file := testfile.Write(t, "token", token("make", "boss", "--role", "admin", "--ops-url", "http://"+dev.Ops).Stdout)
-	status := func(at, secret string, want int) {
+	wantStatus := func(at, secret string, want int) {
 		t.Helper()
 		await.Eventually(t, "the tokens at "+at, 10*time.Second, func() error {
 			r, err := http.NewRequest(http.MethodGet, "http://"+at+"/v1/skus/demo/availability", nil)
@@ -105,22 +105,22 @@ func TestTokens(t *testing.T) {
 		})
 	}
 	for _, at := range []string{dev.HTTP, dev.Ops, router.HTTP, router.Ops} {
-		status(at, "", http.StatusUnauthorized)
+		wantStatus(at, "", http.StatusUnauthorized)
 	}
-	runArgs(t, "sku", "get", "demo", "--ops-url", "http://"+dev.Ops).Expect(t, exitError, "STOCKADE_TOKEN")
+	runCLI(t, "sku", "get", "demo", "--ops-url", "http://"+dev.Ops).Expect(t, exitError, "STOCKADE_TOKEN")
 	t.Setenv("STOCKADE_TOKEN", "@"+file)
-	runArgs(t, "sku", "get", "demo", "--ops-url", "http://"+dev.Ops).Expect(t, exitOK)
+	runCLI(t, "sku", "get", "demo", "--ops-url", "http://"+dev.Ops).Expect(t, exitOK)
 	shop := token("make", "shop", "--role", "sell", "--sku-prefix", "demo").Stdout
-	status(router.HTTP, shop, http.StatusOK)
+	wantStatus(router.HTTP, shop, http.StatusOK)
 	token("change", "shop", "--sku-prefix", "mug")
-	status(router.HTTP, shop, http.StatusForbidden)
+	wantStatus(router.HTTP, shop, http.StatusForbidden)
 	if list := token("list").Stdout; !strings.Contains(list, "shop") || !strings.Contains(list, "mug*") || strings.Contains(list, strings.TrimSpace(shop)) {
 		t.Errorf("the list is %s", list)
 	}
 	renewed := token("change", "shop", "--sku-prefix", "", "--new-secret").Stdout
-	status(dev.HTTP, renewed, http.StatusOK)
-	status(router.HTTP, shop, http.StatusUnauthorized)
+	wantStatus(dev.HTTP, renewed, http.StatusOK)
+	wantStatus(router.HTTP, shop, http.StatusUnauthorized)
 	token("revoke", "shop")
-	status(router.HTTP, renewed, http.StatusUnauthorized)
-	runArgs(t, "token", "change", "shop", "--role", "read", "--ops-url", "http://"+dev.Ops).Expect(t, exitError, `"shop"`, "token list")
+	wantStatus(router.HTTP, renewed, http.StatusUnauthorized)
+	runCLI(t, "token", "change", "shop", "--role", "read", "--ops-url", "http://"+dev.Ops).Expect(t, exitError, `"shop"`, "token list")
 }

@@ -19,8 +19,8 @@ func wantsJSON(cmd *cobra.Command) bool {
 	return yes
 }
 
-// output prints a document: as JSON with --json, else by show, which separates columns by tabs.
-func output[T any](cmd *cobra.Command, document T, show func(io.Writer, T)) error {
+// printDocument prints a document: as JSON with --json, else by show, which separates columns by tabs.
+func printDocument[T any](cmd *cobra.Command, document T, show func(io.Writer, T)) error {
 	if wantsJSON(cmd) {
 		return json.NewEncoder(cmd.OutOrStdout()).Encode(document)
 	}
@@ -35,9 +35,9 @@ func isTerminal(stream any) bool {
 	return ok && term.IsTerminal(int(file.Fd()))
 }
 
-// typed asks on w for some words, and reports whether they were typed.
-func typed(cmd *cobra.Command, w io.Writer, word string) bool {
-	fmt.Fprintf(w, "\nType %q to continue: ", word)
+// promptForPhrase asks on w for some words, and reports whether they were typed.
+func promptForPhrase(cmd *cobra.Command, w io.Writer, phrase string) bool {
+	fmt.Fprintf(w, "\nType %q to continue: ", phrase)
 	line, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
-	return strings.TrimSpace(line) == word
+	return strings.TrimSpace(line) == phrase
 }

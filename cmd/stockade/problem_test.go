@@ -14,9 +14,9 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// answering is an API that always answers with the same problem. It records the
+// serveProblem is an API that always answers with the same problem. It records the
 // last key.
-func answering(t *testing.T, p api.Problem, key *string) string {
+func serveProblem(t *testing.T, p api.Problem, key *string) string {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		*key = r.Header.Get("Idempotency-Key")
@@ -28,29 +28,29 @@ func answering(t *testing.T, p api.Problem, key *string) string {
 	return server.URL
 }
 
-// TestUnknownOutcomeCanBeRepeated: if the command generated the key, its error
+// TestUnknownOutcomeErrorContainsRetryKey: if the command generated the key, its error
 // must contain it, since a retry needs it.
-func TestUnknownOutcomeCanBeRepeated(t *testing.T) {
+func TestUnknownOutcomeErrorContainsRetryKey(t *testing.T) {
 	var sent string
-	url := answering(t, *problems.Describe(&router.UnknownOutcome{}, problems.Origin{Keyed: true}), &sent)
+	url := serveProblem(t, *problems.Describe(&router.UnknownOutcome{}, problems.Origin{Keyed: true}), &sent)
 	args := []string{"sku", "restock", "demo", "5", "--ops-url", url}
-	r := runArgs(t, args...)
+	r := runCLI(t, args...)
 	r.Expect(t, exitError, "may be applied twice), until you get a different response.", "(stockade explain outcome-unknown)")
-	told := regexp.MustCompile(`Run the command again with --idempotency-key (\S+) \(`).FindStringSubmatch(r.Stderr)
-	if sent == "" || told == nil || told[1] != sent {
+	printedKey := regexp.MustCompile(`Run the command again with --idempotency-key (\S+) \(`).FindStringSubmatch(r.Stderr)
+	if sent == "" || printedKey == nil || printedKey[1] != sent {
 		t.Errorf("the key was %q, and the error says %s", sent, r.Stderr)
 	}
-	r = runArgs(t, append(args, "--idempotency-key", "mine")...)
+	r = runCLI(t, append(args, "--idempotency-key", "mine")...)
 	r.Expect(t, exitError)
 	if sent != "mine" || strings.Contains(r.Stderr, "--idempotency-key") {
 		t.Errorf("the key was %q, and the error says %s", sent, r.Stderr)
 	}
-	r = runArgs(t, append(args, "--json")...)
+	r = runCLI(t, append(args, "--json")...)
 	r.Expect(t, exitError, `"code":"outcome-unknown"`, `"idempotency_key":"`+sent+`"`)
 	// Without a problem document the outcome is unknown too.
 	broken := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	defer broken.Close()
-	r = runArgs(t, "sku", "restock", "demo", "5", "--ops-url", broken.URL, "--json")
+	r = runCLI(t, "sku", "restock", "demo", "5", "--ops-url", broken.URL, "--json")
 	r.Expect(t, exitError, `"type":"about:blank"`, "--idempotency-key ")
 }
 
@@ -64,7 +64,7 @@ func TestRetryAdviceIsStable(t *testing.T) {
 
 func TestTokenFileMistakes(t *testing.T) {
 	var key string
-	url := answering(t, *problems.New(problems.Unauthorized, "The API token is not valid."), &key)
+	url := serveProblem(t, *problems.New(problems.Unauthorized, "The API token is not valid."), &key)
 	empty, full := testfile.Write(t, "empty.token", ""), testfile.Write(t, "ops.token", "stk_ops_x")
 	for token, want := range map[string]string{
 		"@" + empty: "the token file " + empty + " is empty",
@@ -72,7 +72,7 @@ func TestTokenFileMistakes(t *testing.T) {
 		"@" + full:  "The API token is not valid.",
 		"stk_ops_x": "The API token is not valid.",
 	} {
-		runArgs(t, "token", "list", "--ops-url", url, "--token", token).Expect(t, exitError, want, "(stockade explain unauthorized)")
+		runCLI(t, "token", "list", "--ops-url", url, "--token", token).Expect(t, exitError, want, "(stockade explain unauthorized)")
 	}
 }
 
@@ -85,22 +85,22 @@ func TestPathsBecomeCommands(t *testing.T) {
 		"To add units, use /restock. To record an inventory count, use /count.": `To add units, use "stockade sku restock". To record an inventory count, use "stockade sku count".`,
 		"resume the SKU with /resume on the admin port, or":                     `resume the SKU with "stockade sku resume", or`,
 	} {
-		if got := withCommands(text); got != want {
+		if got := replacePathsWithCommands(text); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
 
-// TestRefusalIsSaidOnce: a refusal may have the same text in its detail and its
+// TestRejectionTextIsPrintedOnce: a refusal may have the same text in its detail and its
 // field.
-func TestRefusalIsSaidOnce(t *testing.T) {
+func TestRejectionTextIsPrintedOnce(t *testing.T) {
 	var key string
 	field := "/quantity"
-	url := answering(t, api.Problem{
+	url := serveProblem(t, api.Problem{
 		Status: http.StatusBadRequest, Code: "some-code", Title: "No", Detail: "That is too much.",
 		Errors: []api.FieldError{{Pointer: &field, Detail: "That is too much."}},
 	}, &key)
-	r := runArgs(t, "sku", "restock", "demo", "5", "--ops-url", url)
+	r := runCLI(t, "sku", "restock", "demo", "5", "--ops-url", url)
 	r.Expect(t, exitError)
 	if want := "stockade: That is too much. (stockade explain some-code)\n"; r.Stderr != want {
 		t.Errorf("it says %q, want %q", r.Stderr, want)

@@ -10,12 +10,12 @@ import (
 	"stockade/shard/backup"
 )
 
-// giveUp is what has to be typed, or given as a flag.
-const giveUp = "give up"
+// dataLossPhrase is what has to be typed, or given as a flag.
+const dataLossPhrase = "give up"
 
 func newRecoverCommand() *cobra.Command {
 	var to string
-	var agreed bool
+	var lossAccepted bool
 	cmd := &cobra.Command{
 		Use:   "recover DATA_DIR...",
 		Short: "Create a backup from surviving disks after quorum is lost",
@@ -36,22 +36,22 @@ command shows the time from which data is missing and asks for confirmation.`,
 		Example: "  stockade cluster recover /var/lib/stockade /mnt/b --to recovered.backup",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, dirs []string) error {
-			found, err := backup.Recover(dirs)
+			recovery, err := backup.Recover(dirs)
 			if err != nil {
 				return err
 			}
-			if err := output(cmd, found, showRecovery); err != nil {
+			if err := printDocument(cmd, recovery, showRecovery); err != nil {
 				return err
 			}
-			if !agreed && !typed(cmd, cmd.OutOrStdout(), giveUp) {
-				return fmt.Errorf("canceled: no backup was written; to accept the data loss, type %q or pass --give-up", giveUp)
+			if !lossAccepted && !promptForPhrase(cmd, cmd.OutOrStdout(), dataLossPhrase) {
+				return fmt.Errorf("canceled: no backup was written; to accept the data loss, type %q or pass --give-up", dataLossPhrase)
 			}
-			return saveRecovery(cmd, found, to)
+			return saveRecovery(cmd, recovery, to)
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "`FILE` to write the backup to")
-	cmd.Flags().BoolVar(&agreed, "give-up", false, "accept the data loss without a confirmation prompt")
-	destructiveFlags(destructive(cmd), "give-up")
+	cmd.Flags().BoolVar(&lossAccepted, "give-up", false, "accept the data loss without a confirmation prompt")
+	markFlagsDestructive(markDestructive(cmd), "give-up")
 	_ = cmd.MarkFlagRequired("to")
 	cmd.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
 	return cmd
@@ -76,16 +76,16 @@ It could sell the same units a second time.
 }
 
 // saveRecovery writes the backup, and checks it as a restore would.
-func saveRecovery(cmd *cobra.Command, found *backup.Recovery, path string) error {
-	from, to := io.Pipe()
-	go func() { _ = to.CloseWithError(found.Backup(to, buildVersion())) }() // until from is closed
-	err := saveFile(path, from, func(file string) error {
-		if err := verify(cmd, file, path); err != nil {
+func saveRecovery(cmd *cobra.Command, recovery *backup.Recovery, path string) error {
+	reader, writer := io.Pipe()
+	go func() { _ = writer.CloseWithError(recovery.Backup(writer, buildVersion())) }() // until from is closed
+	err := saveFileAtomically(path, reader, func(file string) error {
+		if err := verifyBackup(cmd, file, path); err != nil {
 			return fmt.Errorf("the data in these directories is inconsistent (add the directories of more nodes, or restore the latest backup): %w", err)
 		}
 		return nil
 	})
-	_ = from.Close() // it has no errors
+	_ = reader.Close() // it has no errors
 	if err != nil {
 		return fmt.Errorf("the backup was not saved: %w", err)
 	}

@@ -9,7 +9,7 @@ import (
 
 // What earlier versions took is still accepted. Standard error says what became of it, and standard output has
 // nothing of that.
-func TestOldFlags(t *testing.T) {
+func TestDeprecatedFlags(t *testing.T) {
 	t.Setenv("STOCKADE_LOG_STORE", "wal")
 	file := testfile.Write(t, "old.yaml", "log-store: bolt\n")
 	for _, tc := range []struct {
@@ -22,7 +22,7 @@ func TestOldFlags(t *testing.T) {
 		{"sku put shirt --create-only --replace", exitUsage, []string{"this is the default unless you pass --replace", "cannot be combined"}},
 		{"bench --result " + file + "/none", exitError, []string{"use --json instead", "stockade: --result: open"}},
 	} {
-		r := runArgs(t, strings.Fields(tc.args)...)
+		r := runCLI(t, strings.Fields(tc.args)...)
 		if r.Code != tc.code || strings.Contains(r.Stdout, "deprecated") {
 			t.Errorf("%s: exit code %d, %s", tc.args, r.Code, r.Stdout)
 		}

@@ -12,7 +12,7 @@ import (
 	"stockade/cmd/stockade/settings"
 )
 
-const rootLong = `Stockade is an inventory reservation service for flash sales. It keeps stock
+const rootHelp = `Stockade is an inventory reservation service for flash sales. It keeps stock
 levels in memory, replicates them with Raft, and never oversells.
 
 To get started:
@@ -38,12 +38,12 @@ var completeFiles = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
 // addSettingFlags gives a command one flag for each setting in a scope.
 func addSettingFlags(cmd *cobra.Command, s settings.Scope) {
 	settings.AddFlags(cmd, s)
-	destructiveFlags(cmd, "insecure", "accept-plain")
+	markFlagsDestructive(cmd, "insecure", "accept-plain")
 }
 
-// createAndMake returns a "create" command and the same command under the name "make". The second is a separate
+// withMakeSynonym returns a "create" command and the same command under the name "make". The second is a separate
 // command and not an alias, so that the list of commands shows it.
-func createAndMake(newCreateCommand func() *cobra.Command) []*cobra.Command {
+func withMakeSynonym(newCreateCommand func() *cobra.Command) []*cobra.Command {
 	create, same := newCreateCommand(), newCreateCommand()
 	create.SuggestFor = append(create.SuggestFor, "make")
 	same.Use = strings.Replace(same.Use, "create", "make", 1)
@@ -70,7 +70,7 @@ func newRootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "stockade",
 		Short: "Inventory reservation service that never oversells",
-		Long:  rootLong,
+		Long:  rootHelp,
 		// run prints errors itself, in one line and without the whole help.
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -94,90 +94,90 @@ func newRootCommand() *cobra.Command {
 	root.InitDefaultCompletionCmd()
 	root.InitDefaultHelpCmd()
 	if help, _, err := root.Find([]string{"help"}); err == nil {
-		help.Args = helpTopic
+		help.Args = validateHelpTopic
 	}
-	strictUsage(root)
+	installUsageErrors(root)
 	return root
 }
 
-// helpTopic checks the arguments of "stockade help". For an unknown command, cobra would print the help of its parent.
-func helpTopic(help *cobra.Command, args []string) error {
+// validateHelpTopic checks the arguments of "stockade help". For an unknown command, cobra would print the help of its parent.
+func validateHelpTopic(help *cobra.Command, args []string) error {
 	cmd, rest, _ := help.Root().Find(args) // never fails, because every command has Args
 	if len(rest) > 0 && cmd.HasSubCommands() && cmd.Args(cmd, rest) != nil {
-		return usagef(cmd, "%s", unknownCommand(cmd, rest[0]))
+		return usageErrorf(cmd, "%s", unknownCommandMessage(cmd, rest[0]))
 	}
 	return nil
 }
 
-// strictUsage makes every mistake on the command line a usageError, in a command
+// installUsageErrors makes every mistake on the command line a usageError, in a command
 // and all below it. By itself cobra returns plain errors, and takes an unknown
 // subcommand for an argument.
-func strictUsage(cmd *cobra.Command) {
+func installUsageErrors(cmd *cobra.Command) {
 	fail := func(c *cobra.Command, reason string) error {
 		return &usageError{command: c.CommandPath(), reason: reason}
 	}
-	cmd.DisableSuggestions = true // cobra would suggest destructive commands: see unknownCommand
-	takes := cmd.Args
-	group := !cmd.Runnable()
-	cmd.Flags().SetOutput(errOutput{cmd}) // by itself cobra prints what pflag says of old flags to standard output
+	cmd.DisableSuggestions = true // cobra would suggest destructive commands: see unknownCommandMessage
+	validateArgs := cmd.Args
+	isGroup := !cmd.Runnable()
+	cmd.Flags().SetOutput(stderrWriter{cmd}) // by itself cobra prints what pflag says of old flags to standard output
 	cmd.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		if args := c.Flags().Args(); group && len(args) > 0 { // the flags are of a command that does not exist
-			return fail(c, unknownCommand(c, args[0]))
+		if args := c.Flags().Args(); isGroup && len(args) > 0 { // the flags are of a command that does not exist
+			return fail(c, unknownCommandMessage(c, args[0]))
 		}
-		return fail(c, flagReason(c, err))
+		return fail(c, flagErrorMessage(c, err))
 	})
-	if group {
+	if isGroup {
 		cmd.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
 	}
 	cmd.Args = func(c *cobra.Command, args []string) error {
-		if group && len(args) > 0 {
-			return fail(c, unknownCommand(c, args[0]))
+		if isGroup && len(args) > 0 {
+			return fail(c, unknownCommandMessage(c, args[0]))
 		}
-		if takes == nil {
-			takes = cobra.NoArgs
+		if validateArgs == nil {
+			validateArgs = cobra.NoArgs
 		}
-		err := takes(c, args)
+		err := validateArgs(c, args)
 		if _, explained := errors.AsType[*usageError](err); err == nil || explained {
 			return err
 		}
-		return fail(c, argsReason(c, args))
+		return fail(c, wrongArgsMessage(c, args))
 	}
 	for _, sub := range cmd.Commands() {
-		strictUsage(sub)
+		installUsageErrors(sub)
 	}
 }
 
-// errOutput is the standard error of a command when it runs.
-type errOutput struct{ *cobra.Command }
+// stderrWriter is the standard error of a command when it runs.
+type stderrWriter struct{ *cobra.Command }
 
 // Write implements io.Writer.
-func (o errOutput) Write(p []byte) (int, error) { return o.ErrOrStderr().Write(p) }
+func (o stderrWriter) Write(p []byte) (int, error) { return o.ErrOrStderr().Write(p) }
 
-// argsReason says what a command takes.
-func argsReason(c *cobra.Command, args []string) string {
-	_, takes, _ := strings.Cut(c.Use, " ")
-	return fmt.Sprintf("wrong number of arguments for %q: expected %s, got %s", c.Name(), cmp.Or(takes, "none"), cmp.Or(strings.Join(args, " "), "none"))
+// wrongArgsMessage says what a command takes.
+func wrongArgsMessage(c *cobra.Command, args []string) string {
+	_, expected, _ := strings.Cut(c.Use, " ")
+	return fmt.Sprintf("wrong number of arguments for %q: expected %s, got %s", c.Name(), cmp.Or(expected, "none"), cmp.Or(strings.Join(args, " "), "none"))
 }
 
-// mustBe says what flags of a type take.
-var mustBe = map[string]string{"int": "a whole number", "int64": "a whole number", "float64": "a number", "bool": "true or false", "duration": "a duration such as 30s or 15m"}
+// flagTypeDescriptions says what flags of a type take.
+var flagTypeDescriptions = map[string]string{"int": "a whole number", "int64": "a whole number", "float64": "a number", "bool": "true or false", "duration": "a duration such as 30s or 15m"}
 
-// flagReason says what is wrong with a flag, and suggests one for an unknown
+// flagErrorMessage says what is wrong with a flag, and suggests one for an unknown
 // one.
-func flagReason(c *cobra.Command, err error) string {
-	if wrong, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
-		f, why := wrong.GetFlag(), wrong.Unwrap().Error()
-		if known := mustBe[f.Value.Type()]; known != "" && !strings.HasPrefix(why, "must ") {
-			why = "must be " + known
+func flagErrorMessage(c *cobra.Command, err error) string {
+	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+		f, reason := invalid.GetFlag(), invalid.Unwrap().Error()
+		if expected := flagTypeDescriptions[f.Value.Type()]; expected != "" && !strings.HasPrefix(reason, "must ") {
+			reason = "must be " + expected
 		}
-		return fmt.Sprintf("invalid value %q for --%s: %s", wrong.GetValue(), f.Name, why)
+		return fmt.Sprintf("invalid value %q for --%s: %s", invalid.GetValue(), f.Name, reason)
 	}
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {
 		return err.Error()
 	}
 	if n := unknown.GetSpecifiedShortnames(); n != "" && n[0] >= '0' && n[0] <= '9' {
-		return negativeArgument(c, "-"+n)
+		return negativeArgumentMessage(c, "-"+n)
 	} else if n != "" { // perhaps a long flag with only one dash
 		name, _, _ := strings.Cut(n, "=")
 		return err.Error() + suggestFlag(c, name)
@@ -188,8 +188,8 @@ func flagReason(c *cobra.Command, err error) string {
 	return "unknown flag --" + unknown.GetSpecifiedName() + suggestFlag(c, unknown.GetSpecifiedName())
 }
 
-// negativeArgument returns the error message for a negative number, which pflag has taken for a flag.
-func negativeArgument(c *cobra.Command, number string) string {
+// negativeArgumentMessage returns the error message for a negative number, which pflag has taken for a flag.
+func negativeArgumentMessage(c *cobra.Command, number string) string {
 	switch {
 	case c.Flags().Lookup("delta") != nil:
 		return fmt.Sprintf("invalid argument %[1]s: to remove units, pass --delta %[1]s", number)
@@ -200,7 +200,7 @@ func negativeArgument(c *cobra.Command, number string) string {
 	}
 }
 
-// usagef reports a command line that parses but is invalid.
-func usagef(c *cobra.Command, format string, args ...any) error {
+// usageErrorf reports a command line that parses but is invalid.
+func usageErrorf(c *cobra.Command, format string, args ...any) error {
 	return &usageError{command: c.CommandPath(), reason: strings.TrimSpace(fmt.Sprintf(format, args...))}
 }

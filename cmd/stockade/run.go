@@ -68,7 +68,7 @@ The node handles these signals:
     --initial-cluster a=10.0.0.1:8402,b=10.0.0.2:8402,c=10.0.0.3:8402 --insecure
   stockade node --data-dir /var/lib/stockade --insecure`,
 	}
-	return serving(cmd, settings.ForNode, server.RunNode)
+	return asServerCommand(cmd, settings.ForNode, server.RunNode)
 }
 
 func newRouterCommand() *cobra.Command {
@@ -88,11 +88,11 @@ nodes automatically.
   stockade router --http 127.0.0.1:9400 --ops 127.0.0.1:9401 \
     --initial-cluster a=127.0.0.1:8402,b=127.0.0.1:8502`,
 	}
-	return serving(cmd, settings.ForRouter, server.RunRouter)
+	return asServerCommand(cmd, settings.ForRouter, server.RunRouter)
 }
 
-// serving has a command run a server, which may load its settings again while it runs.
-func serving(cmd *cobra.Command, s settings.Scope, run func(context.Context, server.Loader, string, io.Writer) error) *cobra.Command {
+// asServerCommand has a command run a server, which may load its settings again while it runs.
+func asServerCommand(cmd *cobra.Command, s settings.Scope, run func(context.Context, server.Loader, string, io.Writer) error) *cobra.Command {
 	addSettingFlags(cmd, s)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		load := func() (settings.Values, error) { return settings.Load(cmd.Flags(), s) }

@@ -13,7 +13,7 @@ import (
 )
 
 func newSalesCommands() []*cobra.Command {
-	all := []*cobra.Command{destructive(&cobra.Command{
+	all := []*cobra.Command{markDestructive(&cobra.Command{
 		Use: "stop-sales", Short: "Stop sales of all SKUs",
 		Long: `Stop sales of all SKUs until you run "stockade cluster resume-sales". The cluster
 rejects all new reservations, including those for SKUs that are created later.
@@ -31,7 +31,7 @@ stay paused.`,
 		cmd.Args, cmd.RunE = cobra.NoArgs, func(cmd *cobra.Command, _ []string) error {
 			return runSalesCommand(cmd)
 		}
-		withAPI(cmd)
+		withAPIFlags(cmd)
 	}
 	return all
 }
@@ -61,7 +61,7 @@ func runSalesCommand(cmd *cobra.Command) error {
 
 // readSalesVersion returns the version of the sales state. It returns 0 if the version is not known.
 func readSalesVersion(cmd *cobra.Command) (uint64, error) {
-	cluster, err := answerTo[api.Cluster](cmd, admin.Request{
+	cluster, err := fetchJSON[api.Cluster](cmd, admin.Request{
 		Method: http.MethodGet,
 		Path:   "/v1/cluster",
 		Header: map[string]string{"X-Timeout-Ms": salesVersionTimeoutMs},
@@ -78,15 +78,15 @@ func sendSalesRequest(cmd *cobra.Command, version uint64) error {
 	if version != 0 {
 		request.Header = map[string]string{"If-Match": fmt.Sprintf(`"%d"`, version)}
 	}
-	return ask(cmd, request, showSales)
+	return fetchAndPrint(cmd, request, showSalesState)
 }
 
-// showSales says whether the cluster sells.
-func showSales(w io.Writer, s *api.Sales) {
+// showSalesState says whether the cluster sells.
+func showSalesState(w io.Writer, s *api.Sales) {
 	switch {
 	case s.BySKU != nil:
 		fmt.Fprintln(w, `The cluster upgrade is not finalized, so each SKU was paused individually. SKUs that you create later will be on sale.`)
-		showBulk(w, s.BySKU)
+		showBulkResult(w, s.BySKU)
 	case s.Stopped && s.By != "unknown":
 		fmt.Fprintf(w, "ALL SALES ARE STOPPED (since %s, by %s). To resume, run: stockade cluster resume-sales\n", s.Since, s.By)
 	case s.Stopped:

@@ -41,7 +41,7 @@ standard error as a one-line problem document.`,
 	group.AddCommand(
 		newSKUPutCommand(), newSKUSetCommand(), newSKUGetCommand(), newSKUListCommand(), newSKUAvailabilityCommand(),
 		newSKURestockCommand(), newSKUAdjustCommand(), newSKUMoveCommand(), newSKUCountCommand(), newSKUShipCommand(), newSKUPreordersCommand(),
-		destructive(newSKUPauseCommand("pause", "Pause sales of a SKU", `Pause sales of a SKU. New reservations are rejected. Open reservations can still
+		markDestructive(newSKUPauseCommand("pause", "Pause sales of a SKU", `Pause sales of a SKU. New reservations are rejected. Open reservations can still
 be confirmed, canceled and extended.`)),
 		newSKUPauseCommand("resume", "Resume sales of a paused SKU", `Resume sales of a paused SKU.`),
 		newSKUBuyerCommand(), newSKUAuditCommand(), newSKUHistoryCommand(), newSKUDeleteCommand(), newSKUBulkCommand(), newSKUUndoCommand(),
@@ -55,24 +55,24 @@ be confirmed, canceled and extended.`)),
 	return group
 }
 
-func skuPath(sku string, more string) string { return "/v1/skus/" + api.SKUSegment(sku) + more }
+func skuPath(sku string, suffix string) string { return "/v1/skus/" + api.SKUSegment(sku) + suffix }
 
 func newSKUGetCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:        "get SKU",
 		SuggestFor: []string{"show", "describe"},
 		Short:      "Show a SKU's stock levels and policy",
 		Args:       cobra.ExactArgs(1),
 	})
-	query := reading(cmd)
+	query := addStrongFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return ask(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], ""), Query: query()}, showSKU)
+		return fetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], ""), Query: query()}, showSKU)
 	}
 	return cmd
 }
 
 func newSKUAvailabilityCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "availability SKU",
 		Short: "Show how many units of a SKU are available",
 		Long: `Show whether a SKU is on sale and how many units are available.
@@ -83,15 +83,15 @@ read. "Sold out" then means that no shard has available units, no units are in
 transit between shards, and no request is waiting.`,
 		Args: cobra.ExactArgs(1),
 	})
-	query := reading(cmd)
+	query := addStrongFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return ask(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/availability"), Query: query()}, showAvailability)
+		return fetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/availability"), Query: query()}, showAvailability)
 	}
 	return cmd
 }
 
-// reading gives a command --strong, and returns the query of its request by that.
-func reading(cmd *cobra.Command) func() map[string]string {
+// addStrongFlag gives a command --strong, and returns the query of its request by that.
+func addStrongFlag(cmd *cobra.Command) func() map[string]string {
 	strong := cmd.Flags().Bool("strong", false, "read from the shard leaders, so that the result includes every acknowledged write")
 	return func() map[string]string {
 		if *strong {
@@ -104,19 +104,19 @@ func reading(cmd *cobra.Command) func() map[string]string {
 func newSKURestockCommand() *cobra.Command {
 	var body api.RestockRequest
 	var key string
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "restock SKU UNITS",
 		Short: "Add incoming stock to a SKU",
 		Args:  cobra.ExactArgs(2),
 	})
 	cmd.Flags().StringVar(&body.Reference, "reference", "", "`TEXT` to store with the restock, such as a goods receipt number")
 	addMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the stock movement happened, in RFC 3339 format (default: now)")
-	addKeyFlag(cmd, &key)
+	addIdempotencyKeyFlag(cmd, &key)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if body.Quantity, err = strconv.ParseInt(args[1], 10, 64); err != nil {
-			return usagef(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
+			return usageErrorf(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
 		}
-		return ask(cmd, admin.Request{
+		return fetchAndPrint(cmd, admin.Request{
 			Method: http.MethodPost, Path: skuPath(args[0], "/restock"),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
 		}, showSKU)
@@ -127,7 +127,7 @@ func newSKURestockCommand() *cobra.Command {
 func newSKUAdjustCommand() *cobra.Command {
 	var body api.AdjustRequest
 	var key string
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:     "adjust SKU --delta UNITS --reason TEXT",
 		Short:   "Adjust a SKU's stock up or down",
 		Example: "  stockade sku adjust demo --delta -3 --reason \"damaged in transit\"",
@@ -136,12 +136,12 @@ func newSKUAdjustCommand() *cobra.Command {
 	cmd.Flags().Int64Var(&body.Delta, "delta", 0, "`UNITS` to add; a negative number removes units")
 	cmd.Flags().StringVar(&body.Reason, "reason", "", "`TEXT` that explains the adjustment")
 	addMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the stock movement happened, in RFC 3339 format (default: now)")
-	addKeyFlag(cmd, &key)
+	addIdempotencyKeyFlag(cmd, &key)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if body.Delta == 0 || body.Reason == "" {
-			return usagef(cmd, "--delta and --reason are required, and --delta must not be 0")
+			return usageErrorf(cmd, "--delta and --reason are required, and --delta must not be 0")
 		}
-		return ask(cmd, admin.Request{
+		return fetchAndPrint(cmd, admin.Request{
 			Method: http.MethodPost, Path: skuPath(args[0], "/adjust"),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
 		}, showSKU)
@@ -152,7 +152,7 @@ func newSKUAdjustCommand() *cobra.Command {
 func newSKUMoveCommand() *cobra.Command {
 	var body api.MoveRequest
 	var key string
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "move SKU UNITS --to-sku SKU",
 		Short: "Move units to another SKU",
 		Long: `Move available units from one SKU to another.
@@ -163,16 +163,16 @@ are still unsold return to the source SKU.`,
 		Args:    cobra.ExactArgs(2),
 	})
 	cmd.Flags().StringVar(&body.ToSKU, "to-sku", "", "`SKU` that receives the units")
-	addMomentFlag(cmd, &body.BackAt, "back-at", "when unsold units return to the source SKU, in RFC 3339 format")
-	addKeyFlag(cmd, &key)
+	addTimeFlag(cmd, &body.BackAt, "back-at", "when unsold units return to the source SKU, in RFC 3339 format")
+	addIdempotencyKeyFlag(cmd, &key)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if body.Quantity, err = strconv.ParseInt(args[1], 10, 64); err != nil {
-			return usagef(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
+			return usageErrorf(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
 		}
 		if body.ToSKU == "" {
-			return usagef(cmd, "--to-sku is required")
+			return usageErrorf(cmd, "--to-sku is required")
 		}
-		return ask(cmd, admin.Request{
+		return fetchAndPrint(cmd, admin.Request{
 			Method: http.MethodPost, Path: skuPath(args[0], "/move"),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
 		}, showSKU)
@@ -183,7 +183,7 @@ are still unsold return to the source SKU.`,
 func newSKUCountCommand() *cobra.Command {
 	var body api.CountRequest
 	var key string
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "count SKU UNITS",
 		Short: "Record an inventory count",
 		Long: `Record a physical inventory count. UNITS is the number of units on hand, including
@@ -200,29 +200,29 @@ a shortfall. Incoming stock covers the shortfall first.`,
 	countedAt := addMovementTimeFlag(cmd, &body.CountedAt, "counted-at", "when the units were counted, in RFC 3339 format and at most three days ago (default: now)")
 	cmd.Flags().Int64Var(&body.Booked, "booked", 0, "the SKU's book inventory in `UNITS` at the time of the count; an alternative to --counted-at")
 	cmd.Flags().StringVar(&body.Reason, "reason", "", "`TEXT` to store with the count")
-	addKeyFlag(cmd, &key)
+	addIdempotencyKeyFlag(cmd, &key)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if body.Counted, err = strconv.ParseInt(args[1], 10, 64); err != nil {
-			return usagef(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
+			return usageErrorf(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
 		}
 		if !cmd.Flags().Changed("booked") && body.CountedAt == 0 {
-			var now api.SKU
-			text, err := fetch(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], ""), Query: map[string]string{"consistency": "strong"}})
+			var current api.SKU
+			text, err := callAPI(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], ""), Query: map[string]string{"consistency": "strong"}})
 			if err == nil {
-				err = decode(text, &now)
+				err = decodeResponse(text, &current)
 			}
 			if err != nil {
 				return err
 			}
 			var cluster api.Cluster
-			if text, err = fetch(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}); err == nil {
-				err = decode(text, &cluster)
+			if text, err = callAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}); err == nil {
+				err = decodeResponse(text, &cluster)
 			}
 			if err != nil {
 				return err
 			}
-			if body.Booked = now.Booked; cluster.Format >= int(format.Facts) { // by the cluster's clock, and not by this machine's
-				body.Booked, body.CountedAt = 0, now.AsOf
+			if body.Booked = current.Booked; cluster.Format >= int(format.Facts) { // by the cluster's clock, and not by this machine's
+				body.Booked, body.CountedAt = 0, current.AsOf
 			}
 		}
 		// The time is sent as it was given, because it is part of the fingerprint that identifies a retry.
@@ -230,7 +230,7 @@ a shortfall. Incoming stock covers the shortfall first.`,
 			api.CountRequest
 			CountedAt string `json:"counted_at,omitempty"`
 		}{body, countedAt.String()}
-		return ask(cmd, admin.Request{
+		return fetchAndPrint(cmd, admin.Request{
 			Method: http.MethodPost, Path: skuPath(args[0], "/count"),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: request,
 		}, showSKU)
@@ -240,7 +240,7 @@ a shortfall. Incoming stock covers the shortfall first.`,
 
 func newSKUShipCommand() *cobra.Command {
 	var body api.ShipSKURequest
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "ship SKU --sold-before TIME",
 		Short: "Mark all units sold before a given time as shipped",
 		Long: `Mark all units of a SKU that were sold before a given time as shipped. Shipped
@@ -249,23 +249,23 @@ shipments. It cannot be undone.`,
 		Example: "  stockade sku ship demo --sold-before 2026-11-27T18:00:00+01:00",
 		Args:    cobra.ExactArgs(1),
 	})
-	addMomentFlag(cmd, &body.SoldBefore, "sold-before", `cutoff time, in RFC 3339 format or "now"`)
+	addTimeFlag(cmd, &body.SoldBefore, "sold-before", `cutoff time, in RFC 3339 format or "now"`)
 	addMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the units were shipped, in RFC 3339 format (default: now)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if body.SoldBefore == 0 {
-			return usagef(cmd, `--sold-before is required: pass a time such as 2026-11-27T18:00:00+01:00, or "now"`)
+			return usageErrorf(cmd, `--sold-before is required: pass a time such as 2026-11-27T18:00:00+01:00, or "now"`)
 		}
-		return ask(cmd, admin.Request{Method: http.MethodPost, Path: skuPath(args[0], "/ship"), Body: body}, showSKU)
+		return fetchAndPrint(cmd, admin.Request{Method: http.MethodPost, Path: skuPath(args[0], "/ship"), Body: body}, showSKU)
 	}
-	return destructive(cmd)
+	return markDestructive(cmd)
 }
 
-func addKeyFlag(cmd *cobra.Command, key *string) {
+func addIdempotencyKeyFlag(cmd *cobra.Command, key *string) {
 	cmd.Flags().StringVar(key, "idempotency-key", "", "idempotency `KEY`; pass the same key to retry safely (default: a new key)")
 }
 
 func newSKUPauseCommand(verb, short, long string) *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use: verb + " SKU", Short: short, Args: cobra.ExactArgs(1),
 		Long: long + `
 
@@ -275,13 +275,13 @@ stored, and the shard applies it as soon as it is reachable. Run the command aga
 to check.`,
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return ask(cmd, admin.Request{Method: http.MethodPost, Path: skuPath(args[0], "/"+verb)}, showSKU)
+		return fetchAndPrint(cmd, admin.Request{Method: http.MethodPost, Path: skuPath(args[0], "/"+verb)}, showSKU)
 	}
 	return cmd
 }
 
 func newSKUDeleteCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "delete SKU",
 		Short: "Delete a SKU that is not on sale",
 		Long: `Permanently delete a SKU, including its policy and its remaining stock. Units that
@@ -299,21 +299,21 @@ and then asks for confirmation.`,
 		Args: cobra.ExactArgs(1),
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		_, err := fetch(cmd, admin.Request{Method: http.MethodDelete, Path: skuPath(args[0], "")})
+		_, err := callAPI(cmd, admin.Request{Method: http.MethodDelete, Path: skuPath(args[0], "")})
 		return err
 	}
-	return afterQuestion(cmd, tellDeletion)
+	return withConfirmation(cmd, previewSKUDeletion)
 }
 
-func tellDeletion(cmd *cobra.Command, w io.Writer, args []string) (words string, err error) {
-	s, err := answerTo[api.SKU](cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "")})
+func previewSKUDeletion(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
+	s, err := fetchJSON[api.SKU](cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "")})
 	if err != nil {
 		return "", err
 	}
-	fmt.Fprintf(w, "SKU %s has %s units on hand, of which %s are committed. Its stock and policy will be deleted permanently.\n", strings.TrimSpace(s.SKU+" "+api.NameIn(s.Metadata)), grouped(s.OnHand), grouped(s.Committed))
-	since := map[string]string{"since": api.TimeOf(time.Now().AddDate(0, 0, -60)).String(), "step": "60"}
-	if h, err := answerTo[api.History](cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/history"), Query: since}); err == nil && len(h.Data) > 0 {
-		fmt.Fprintf(w, "The SKU was last requested about %s.\n", howLongAgo(h.Data[len(h.Data)-1].At))
+	fmt.Fprintf(w, "SKU %s has %s units on hand, of which %s are committed. Its stock and policy will be deleted permanently.\n", strings.TrimSpace(s.SKU+" "+api.NameIn(s.Metadata)), formatThousands(s.OnHand), formatThousands(s.Committed))
+	query := map[string]string{"since": api.TimeOf(time.Now().AddDate(0, 0, -60)).String(), "step": "60"}
+	if h, err := fetchJSON[api.History](cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/history"), Query: query}); err == nil && len(h.Data) > 0 {
+		fmt.Fprintf(w, "The SKU was last requested about %s.\n", formatTimeAgo(h.Data[len(h.Data)-1].At))
 	} else {
 		fmt.Fprintln(w, "No requests for the SKU are on record.")
 	}
@@ -326,7 +326,7 @@ func tellDeletion(cmd *cobra.Command, w io.Writer, args []string) (words string,
 
 func newSKUBuyerCommand() *cobra.Command {
 	var reset bool
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "buyer SKU BUYER",
 		Short: "Show a buyer's usage of the per-buyer limit",
 		Long: `Show how many units count toward a buyer's per-buyer limit. The count includes
@@ -335,21 +335,21 @@ returned.`,
 		Args: cobra.ExactArgs(2),
 	})
 	cmd.Flags().BoolVar(&reset, "reset", false, "reset the buyer's count to zero")
-	destructiveFlags(cmd, "reset")
+	markFlagsDestructive(cmd, "reset")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		path := skuPath(args[0], "/buyers/"+url.PathEscape(args[1]))
 		if reset {
-			if _, err := fetch(cmd, admin.Request{Method: http.MethodDelete, Path: path}); err != nil {
+			if _, err := callAPI(cmd, admin.Request{Method: http.MethodDelete, Path: path}); err != nil {
 				return err
 			}
 		}
-		return ask(cmd, admin.Request{Method: http.MethodGet, Path: path}, showBuyer)
+		return fetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: path}, showBuyer)
 	}
 	return cmd
 }
 
 func newSKUAuditCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "audit SKU",
 		Short: "Reconcile a SKU's stock across all shards",
 		Long: `Run a stock reconciliation. The command reads the SKU from every shard and checks
@@ -367,13 +367,13 @@ On every shard, IN - OUT must equal UNSOLD + COMMITTED. The columns are:
 		Args: cobra.ExactArgs(1),
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		body, err := fetch(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/audit")})
+		body, err := callAPI(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/audit")})
 		if err == nil {
-			err = printAnswer(cmd, body, showAudit)
+			err = printResponse(cmd, body, showReconciliation)
 		}
 		var audit api.Audit
 		if err == nil {
-			err = decode(body, &audit)
+			err = decodeResponse(body, &audit)
 		}
 		if err == nil && !audit.Balanced {
 			err = fmt.Errorf("the stock of SKU %s does not balance: %s; pause the SKU, preserve the data directories and report this as a bug", audit.SKU, strings.Join(audit.Problems, "; "))
@@ -383,31 +383,31 @@ On every shard, IN - OUT must equal UNSOLD + COMMITTED. The columns are:
 	return cmd
 }
 
-// listPage is how many SKUs `sku list` requests at once: the API's maximum.
-const listPage = 1000
+// listPageSize is how many SKUs `sku list` requests at once: the API's maximum.
+const listPageSize = 1000
 
 // listTimeout is longer than usual: each SKU of a page is asked of all shards.
 const listTimeout = 10 * time.Second
 
 func newSKUListCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "list",
 		Short: "List SKUs",
 		Long: `List SKUs in order of name, with their available and on-hand units across all
 shards. With --json, the command streams one line of JSON per SKU.`,
 	})
-	selection := selectionFlags(cmd)
+	selection := addSKUSelectionFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		query := selection()
-		query["limit"], query["with"] = strconv.Itoa(listPage), "available"
-		return listAll(cmd, "/v1/skus", query, showSKUs)
+		query["limit"], query["with"] = strconv.Itoa(listPageSize), "available"
+		return printAllPages(cmd, "/v1/skus", query, showSKUs)
 	}
 	return cmd
 }
 
-// listAll shows all pages of a list. As JSON each row is printed as soon as it is known.
-func listAll[T any](cmd *cobra.Command, path string, query map[string]string, show func(io.Writer, []T)) error {
-	client, err := clientFor(cmd)
+// printAllPages shows all pages of a list. As JSON each row is printed as soon as it is known.
+func printAllPages[T any](cmd *cobra.Command, path string, query map[string]string, show func(io.Writer, []T)) error {
+	client, err := newAdminClient(cmd)
 	if err != nil {
 		return err
 	}
@@ -416,19 +416,19 @@ func listAll[T any](cmd *cobra.Command, path string, query map[string]string, sh
 	for more := true; more; {
 		body, err := client.Do(cmd.Context(), admin.Request{Method: http.MethodGet, Path: path, Query: query, Header: header})
 		if err != nil {
-			return translate(cmd, "", err)
+			return translateError(cmd, "", err)
 		}
 		var page struct {
 			Data       []T    `json:"data"`
 			NextCursor string `json:"next_cursor"`
 		}
-		if err := decode(body, &page); err != nil {
+		if err := decodeResponse(body, &page); err != nil {
 			return err
 		}
 		for _, row := range page.Data {
 			if !wantsJSON(cmd) {
 				all = append(all, row)
-			} else if err := output(cmd, row, nil); err != nil {
+			} else if err := printDocument(cmd, row, nil); err != nil {
 				return err
 			}
 		}
@@ -440,15 +440,15 @@ func listAll[T any](cmd *cobra.Command, path string, query map[string]string, sh
 	if wantsJSON(cmd) {
 		return nil
 	}
-	return output(cmd, all, show)
+	return printDocument(cmd, all, show)
 }
 
 const (
-	// completeTimeout bounds how long the shell waits after Tab.
-	completeTimeout = 500 * time.Millisecond
-	// completeMost limits the SKUs offered: nobody reads more at a glance, and
+	// completionTimeout bounds how long the shell waits after Tab.
+	completionTimeout = 500 * time.Millisecond
+	// maxCompletions limits the SKUs offered: nobody reads more at a glance, and
 	// typing another letter narrows them down.
-	completeMost = 50
+	maxCompletions = 50
 )
 
 // completeSKU completes the first argument with SKUs from the node that the
@@ -457,14 +457,14 @@ func completeSKU(cmd *cobra.Command, args []string, typed string) ([]cobra.Compl
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	client, err := clientFor(cmd)
+	client, err := newAdminClient(cmd)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), completeTimeout)
+	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 	defer cancel()
 	body, err := client.Do(ctx, admin.Request{
-		Method: http.MethodGet, Path: "/v1/skus", Query: map[string]string{"limit": strconv.Itoa(completeMost), "prefix": typed},
+		Method: http.MethodGet, Path: "/v1/skus", Query: map[string]string{"limit": strconv.Itoa(maxCompletions), "prefix": typed},
 	})
 	var page api.SKUPage
 	if err != nil || json.Unmarshal(body, &page) != nil {

@@ -16,8 +16,8 @@ import (
 	"stockade/router/client"
 )
 
-// selectionFlags adds the flags that select SKUs, and returns the query of a request by them.
-func selectionFlags(cmd *cobra.Command) func() map[string]string {
+// addSKUSelectionFlags adds the flags that select SKUs, and returns the query of a request by them.
+func addSKUSelectionFlags(cmd *cobra.Command) func() map[string]string {
 	prefix := cmd.Flags().String("prefix", "", "select SKUs that start with `TEXT`")
 	search := cmd.Flags().String("search", "", "select SKUs whose SKU or product name contains all of these `WORDS`, ignoring case")
 	filter := cmd.Flags().String("filter", "", "select SKUs that match all of these comma-separated `FILTERS`: paused, sold_out, opens (the sale opens later), ends (the sale has an end time), limited (has a per-buyer or per-reservation limit); add the prefix not_ to negate a filter")
@@ -29,7 +29,7 @@ func selectionFlags(cmd *cobra.Command) func() map[string]string {
 func newSKUBulkCommand() *cobra.Command {
 	var body api.BulkRequest
 	var key string
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "bulk [NAME...]",
 		Short: "Apply one change to many SKUs",
 		Long: `Apply one change to many SKUs: pause them, resume them, adjust their stock, mark
@@ -54,22 +54,22 @@ confirmation.`,
   stockade sku bulk --prefix TEE- --pause`,
 		Args: cobra.ArbitraryArgs,
 	})
-	f, selection := cmd.Flags(), selectionFlags(cmd)
+	f, selection := cmd.Flags(), addSKUSelectionFlags(cmd)
 	f.BoolVar(&body.All, "all", false, "select all SKUs")
 	pause, resume := f.Bool("pause", false, "pause sales of the selected SKUs"), f.Bool("resume", false, "resume sales of the selected SKUs")
 	f.Int64Var(&body.Delta, "delta", 0, "`UNITS` to add to each SKU; a negative number removes units")
-	addMomentFlag(cmd, &body.SoldBefore, "sold-before", "mark all units sold before this time as shipped; this cannot be undone")
+	addTimeFlag(cmd, &body.SoldBefore, "sold-before", "mark all units sold before this time as shipped; this cannot be undone")
 	f.StringVar(&body.Reference, "reference", "", "`TEXT` that explains the change")
-	dry, yes := f.Bool("dry-run", false, "show the selected SKUs without changing anything"), addYesFlag(cmd)
-	destructiveFlags(destructive(cmd), "all", "pause", "sold-before")
-	addKeyFlag(cmd, &key)
+	dryRun, yes := f.Bool("dry-run", false, "show the selected SKUs without changing anything"), addYesFlag(cmd)
+	markFlagsDestructive(markDestructive(cmd), "all", "pause", "sold-before")
+	addIdempotencyKeyFlag(cmd, &key)
 	policy := newPolicyFlags(cmd)
-	for _, own := range []string{"components", "metadata", "if-match"} {
-		_ = f.MarkHidden(own) // it exists
+	for _, perSKUFlag := range []string{"components", "metadata", "if-match"} {
+		_ = f.MarkHidden(perSKUFlag) // it exists
 	}
 	cmd.MarkFlagsMutuallyExclusive("pause", "resume")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		rules, header, err := policy.request(cmd)
+		rules, header, err := policy.buildRequest(cmd)
 		if err != nil {
 			return err
 		}
@@ -79,41 +79,41 @@ confirmation.`,
 		if *pause || *resume {
 			body.Paused = pause
 		}
-		by := selection()
-		body.Prefix, body.Search, body.Filter, key = by["prefix"], by["search"], by["filter"], cmp.Or(key, client.NewKey())
+		selector := selection()
+		body.Prefix, body.Search, body.Filter, key = selector["prefix"], selector["search"], selector["filter"], cmp.Or(key, client.NewKey())
 		if len(args) > 0 {
 			body.SKUs = args
 		}
 		if body.Validate() != nil || len(header) > 0 {
-			return usagef(cmd, "invalid bulk change: select SKUs in exactly one way (by name, with --all, or with --prefix, --search and --filter), and pass exactly one kind of change (--pause, --resume, --delta, --sold-before, or policy flags)")
+			return usageErrorf(cmd, "invalid bulk change: select SKUs in exactly one way (by name, with --all, or with --prefix, --search and --filter), and pass exactly one kind of change (--pause, --resume, --delta, --sold-before, or policy flags)")
 		}
-		if *dry || !*yes && isTerminal(cmd.InOrStdin()) {
-			if err := lookFirst(cmd, &body, key, *dry); err != nil || *dry {
+		if *dryRun || !*yes && isTerminal(cmd.InOrStdin()) {
+			if err := previewBulkSelection(cmd, &body, key, *dryRun); err != nil || *dryRun {
 				return err
 			}
 		}
 		if body.SoldBefore != 0 && !cmd.Flags().Changed("idempotency-key") {
 			key = "" // Repeating the change is harmless, and "now" would be a different request under the same key.
 		}
-		return follow(cmd, "/v1/bulk", &body, key, showBulk)
+		return runBulkJob(cmd, "/v1/bulk", &body, key, showBulkResult)
 	}
 	return cmd
 }
 
-// lookFirst shows the selection, and unless that is all asks whether to go on: with so many SKUs, and no others.
-func lookFirst(cmd *cobra.Command, body *api.BulkRequest, key string, only bool) error {
-	text, err := fetch(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/bulk", Query: map[string]string{"dry_run": "1"}, Header: map[string]string{"Idempotency-Key": key}, Body: body})
+// previewBulkSelection shows the selection, and unless that is all asks whether to go on: with so many SKUs, and no others.
+func previewBulkSelection(cmd *cobra.Command, body *api.BulkRequest, key string, dryRun bool) error {
+	text, err := callAPI(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/bulk", Query: map[string]string{"dry_run": "1"}, Header: map[string]string{"Idempotency-Key": key}, Body: body})
 	var selected api.BulkResult
-	if err = cmp.Or(err, decode(text, &selected)); err != nil {
+	if err = cmp.Or(err, decodeResponse(text, &selected)); err != nil {
 		return err
 	}
 	show := func(w io.Writer, r *api.BulkResult) {
-		fmt.Fprintf(w, "%s selected: %s%s\n", plural(r.Total, "SKU"), strings.Join(r.SKUs, ", "), strings.Repeat(", …", min(1, r.Total-len(r.SKUs))))
+		fmt.Fprintf(w, "%s selected: %s%s\n", formatCount(r.Total, "SKU"), strings.Join(r.SKUs, ", "), strings.Repeat(", …", min(1, r.Total-len(r.SKUs))))
 	}
-	if only {
-		return output(cmd, &selected, show)
+	if dryRun {
+		return printDocument(cmd, &selected, show)
 	}
-	if show(cmd.ErrOrStderr(), &selected); !typed(cmd, cmd.ErrOrStderr(), "yes") {
+	if show(cmd.ErrOrStderr(), &selected); !promptForPhrase(cmd, cmd.ErrOrStderr(), "yes") {
 		return errors.New("canceled: no SKUs were changed")
 	}
 	body.Expect = new(int64(selected.Total))
@@ -121,7 +121,7 @@ func lookFirst(cmd *cobra.Command, body *api.BulkRequest, key string, only bool)
 }
 
 func newSKUUndoCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "undo ID",
 		Short: "Undo a bulk change",
 		Long: `Undo a bulk change that was made with "stockade sku bulk" or in the console within
@@ -143,28 +143,28 @@ It is safe to repeat the command. It skips SKUs that were already reverted.`,
 		Args: cobra.ExactArgs(1),
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return follow(cmd, "/v1/bulk/undo", api.UndoRequest{ID: args[0]}, "", showUndo)
+		return runBulkJob(cmd, "/v1/bulk/undo", api.UndoRequest{ID: args[0]}, "", showUndoResult)
 	}
-	return destructive(cmd)
+	return markDestructive(cmd)
 }
 
-// follow sends a change of many SKUs, and shows how far it is.
-func follow(cmd *cobra.Command, path string, body any, key string, show func(io.Writer, *api.BulkResult)) error {
-	client, err := clientFor(cmd)
+// runBulkJob sends a change of many SKUs, and shows how far it is.
+func runBulkJob(cmd *cobra.Command, path string, body any, key string, show func(io.Writer, *api.BulkResult)) error {
+	client, err := newAdminClient(cmd)
 	if err != nil {
 		return err
 	}
-	answer, err := client.Stream(cmd.Context(), admin.Request{Method: http.MethodPost, Path: path, Header: map[string]string{"Accept": "application/x-ndjson", "Idempotency-Key": key}, Body: body})
+	response, err := client.Stream(cmd.Context(), admin.Request{Method: http.MethodPost, Path: path, Header: map[string]string{"Accept": "application/x-ndjson", "Idempotency-Key": key}, Body: body})
 	if err != nil {
-		return translate(cmd, key, err)
+		return translateError(cmd, key, err)
 	}
-	defer func() { _ = answer.Close() }()
+	defer func() { _ = response.Close() }()
 	retry := "run the command again"
 	if key != "" {
 		retry += " with --idempotency-key " + key
 	}
 	var r api.BulkResult
-	for lines := json.NewDecoder(answer); !r.Done; {
+	for lines := json.NewDecoder(response); !r.Done; {
 		if err := lines.Decode(&r); err != nil {
 			return fmt.Errorf("the response ended early (%w); the node completes the change if it is still running; otherwise, %s", err, retry)
 		}
@@ -172,7 +172,7 @@ func follow(cmd *cobra.Command, path string, body any, key string, show func(io.
 			fmt.Fprintf(cmd.ErrOrStderr(), "Processed %d of %d SKUs\n", done, r.Total)
 		}
 	}
-	if err := output(cmd, &r, show); err != nil || r.Refused == 0 {
+	if err := printDocument(cmd, &r, show); err != nil || r.Refused == 0 {
 		return err
 	}
 	if r.Retryable > 0 {
@@ -181,24 +181,24 @@ func follow(cmd *cobra.Command, path string, body any, key string, show func(io.
 	return fmt.Errorf("%d of %d SKUs were rejected", r.Refused, r.Total)
 }
 
-// showUndo prints the result of an undo.
-func showUndo(w io.Writer, r *api.BulkResult) {
+// showUndoResult prints the result of an undo.
+func showUndoResult(w io.Writer, r *api.BulkResult) {
 	if r.Total == 0 {
 		fmt.Fprintln(w, "The bulk change did not modify any SKU, so there is nothing to undo")
 		return
 	}
-	showBulk(w, r)
+	showBulkResult(w, r)
 }
 
-// showBulk prints what became of the SKUs.
-func showBulk(w io.Writer, r *api.BulkResult) {
+// showBulkResult prints what became of the SKUs.
+func showBulkResult(w io.Writer, r *api.BulkResult) {
 	if r.Total == 0 {
 		fmt.Fprintln(w, "No SKUs match the selection, so nothing was changed")
 		return
 	}
 	fmt.Fprintf(w, "%d of %d SKUs changed, %d already up to date, %d rejected\n", r.Changed, r.Total, r.Same, r.Refused)
-	for _, why := range r.Reasons {
-		fmt.Fprintf(w, "%s, for example %s: %s\n", plural(why.Count, "SKU"), why.SKU, withCommands(why.Detail))
+	for _, reason := range r.Reasons {
+		fmt.Fprintf(w, "%s, for example %s: %s\n", formatCount(reason.Count, "SKU"), reason.SKU, replacePathsWithCommands(reason.Detail))
 	}
 	if r.PendingShards != nil {
 		fmt.Fprintf(w, "No response from %s. Each shard applies the change as soon as it is reachable.\n", api.ShardList(r.PendingShards))

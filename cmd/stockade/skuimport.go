@@ -19,7 +19,6 @@ import (
 	"stockade/allocator"
 	"stockade/cmd/stockade/admin"
 	"stockade/internal/sleep"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/httpapi/imports"
 	"stockade/router/httpapi/input"
@@ -27,8 +26,8 @@ import (
 	"stockade/router/stockfile"
 )
 
-// importFlags are the parameters of an import that are texts, each with its help.
-var importFlags = [][2]string{
+// importStringFlags lists the import's API parameters that become string flags, as pairs of name and help text.
+var importStringFlags = [][2]string{
 	{"existing", "what to update in existing SKUs: policy, count, or both as `policy,count`"},
 	{"booked", "pass `now` to state that no stock has moved since the count; for files without a booked column"},
 	{"delivery", "treat the file as a goods receipt with this `REFERENCE`, and add its units; each reference is applied once per SKU"},
@@ -47,7 +46,7 @@ var importFlags = [][2]string{
 }
 
 func newSKUImportCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "import FILE",
 		Short: "Create or update SKUs from a stock file",
 		Long: `Create a SKU for each row of a stock file. FILE can be a shop platform's stock
@@ -70,30 +69,31 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 	f.SortFlags = false
 	f.Bool("dry-run", false, "show what would happen without changing anything")
 	f.Bool("paused", false, "create new SKUs as paused")
-	addMomentFlag(cmd, new(api.Time), "opens-at", "when the sale of new SKUs opens, unless their row specifies a time")
+	addTimeFlag(cmd, new(api.Time), "opens-at", "when the sale of new SKUs opens, unless their row specifies a time")
 	addMovementTimeFlag(cmd, new(api.Time), "counted-at", "when the units were counted; for files without a counted_at column")
-	for _, flag := range importFlags {
+	for _, flag := range importStringFlags {
 		f.String(strings.ReplaceAll(flag[0], "_", "-"), "", flag[1])
 	}
-	destructiveFlags(cmd, "existing")
+	markFlagsDestructive(cmd, "existing")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		u, err := newUpload(cmd)
+		im, err := newImporter(cmd)
 		if err == nil {
-			err = u.read(args[0])
+			err = im.readFile(args[0])
 		}
 		if err == nil {
-			err = u.dropUnsupportedExportTimes()
+			err = im.dropUnsupportedExportTimes()
 		}
 		if err != nil {
 			return err
 		}
-		failed := u.send()
-		s := u.Summary(u.results)
-		s.DryRun, s.Plan = u.parameter("dry_run") != "", u.Plan(u.results)
-		if failed != nil && u.sent == 0 {
-			return translate(cmd, "", failed)
+		sendErr := im.sendAllRows()
+		s := im.Summary(im.results)
+		s.DryRun = im.parameterValue("dry_run") != ""
+		s.Plan = im.Plan(im.results)
+		if sendErr != nil && im.rowsSent == 0 {
+			return translateError(cmd, "", sendErr)
 		}
-		if err := output(cmd, s, showImport); err != nil || s.Refused == 0 {
+		if err := printDocument(cmd, s, showImportSummary); err != nil || s.Refused == 0 {
 			return err
 		}
 		return fmt.Errorf("%d of %d SKUs in %s were rejected", s.Refused, s.Created+s.Changed+s.Same+s.Refused, args[0])
@@ -101,84 +101,93 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 	return cmd
 }
 
-// upload reads a file here, since sums, marks and rows of one SKU are judged over all of it, and sends its finished rows in parts.
-type upload struct {
+// importer runs "stockade sku import". It parses the whole stock file locally, because detecting totals, decimal
+// marks and duplicate SKUs requires all rows. It then sends the normalized rows to the API in batches.
+type importer struct {
 	*imports.Import
-	cmd     *cobra.Command
-	client  *admin.Client
-	results []api.ImportResult // by row
-	sent    int                // rows that were answered
+	cmd      *cobra.Command
+	client   *admin.Client
+	results  []api.ImportResult // One result for each row of the file.
+	rowsSent int                // The number of rows in completed batches.
 }
 
-// parameter gives the flag for one of the API; "": it is not set.
-func (u *upload) parameter(name string) string {
-	if value := u.cmd.Flags().Lookup(strings.ReplaceAll(name, "_", "-")).Value; value.Type() != "bool" || value.String() == "true" {
+// parameterValue returns the value of the flag that corresponds to an API parameter. It returns "" if the flag is
+// not set or is false.
+func (im *importer) parameterValue(name string) string {
+	value := im.cmd.Flags().Lookup(strings.ReplaceAll(name, "_", "-")).Value
+	if value.Type() != "bool" || value.String() == "true" {
 		return value.String()
 	}
 	return ""
 }
 
-func newUpload(cmd *cobra.Command) (u *upload, err error) {
-	u = &upload{cmd: cmd}
-	for _, flag := range importFlags {
-		if name, value := flag[0], u.parameter(flag[0]); value != "" && input.Check(name, value, false) != "" {
-			return nil, usagef(cmd, "--%s %s", strings.ReplaceAll(name, "_", "-"), input.Check(name, value, false))
+func newImporter(cmd *cobra.Command) (im *importer, err error) {
+	im = &importer{cmd: cmd}
+	for _, flag := range importStringFlags {
+		if name, value := flag[0], im.parameterValue(flag[0]); value != "" && input.Check(name, value, false) != "" {
+			return nil, usageErrorf(cmd, "--%s %s", strings.ReplaceAll(name, "_", "-"), input.Check(name, value, false))
 		}
 	}
-	var wrong []api.FieldError
-	if u.Import, wrong = imports.New(u.parameter); wrong != nil {
-		return nil, usagef(cmd, "--%s %s", wrong[0].Parameter, asFlags(wrong[0].Detail))
+	var invalid []api.FieldError
+	im.Import, invalid = imports.New(im.parameterValue)
+	if invalid != nil {
+		return nil, usageErrorf(cmd, "--%s %s", invalid[0].Parameter, replaceParametersWithFlags(invalid[0].Detail))
 	}
-	u.client, err = clientFor(cmd)
-	return u, err
+	im.client, err = newAdminClient(cmd)
+	return im, err
 }
 
-func (u *upload) read(name string) error {
-	file := u.cmd.InOrStdin()
+func (im *importer) readFile(name string) error {
+	file := im.cmd.InOrStdin()
 	if name != "-" {
 		opened, err := os.Open(name)
 		if err != nil {
-			return err // it names the file
+			return err // The error already names the file.
 		}
-		defer func() { _ = opened.Close() }() // it was only read
-		if is, err := opened.Stat(); err == nil && is.IsDir() {
+		defer func() { _ = opened.Close() }() // The file was only read.
+		if info, err := opened.Stat(); err == nil && info.IsDir() {
 			return fmt.Errorf("%s is a directory, not a stock file", name)
 		}
 		file = opened
 	}
-	shown := newProgress(u.cmd, file)
-	err := u.Read(shown, u.parameter, stockfile.Options{Large: true, Language: cmp.Or(os.Getenv("LC_ALL"), os.Getenv("LANG")), Exists: func(sku string) bool {
-		_, err := u.client.Do(u.cmd.Context(), admin.Request{Method: http.MethodGet, Path: skuPath(sku, "")})
+	progressBar := newProgressReader(im.cmd, file)
+	skuExists := func(sku string) bool {
+		_, err := im.client.Do(im.cmd.Context(), admin.Request{Method: http.MethodGet, Path: skuPath(sku, "")})
 		return err == nil
-	}})
-	shown.clear()
-	if _, ours := errors.AsType[stockfile.Error](err); ours {
-		w := tabwriter.NewWriter(u.cmd.ErrOrStderr(), 0, 0, 2, ' ', 0)
-		if !wantsJSON(u.cmd) {
-			showReading(w, &u.File.Reading, true)
+	}
+	language := cmp.Or(os.Getenv("LC_ALL"), os.Getenv("LANG"))
+	err := im.Read(progressBar, im.parameterValue, stockfile.Options{Large: true, Language: language, Exists: skuExists})
+	progressBar.clear()
+	if _, isFileError := errors.AsType[stockfile.Error](err); isFileError {
+		w := tabwriter.NewWriter(im.cmd.ErrOrStderr(), 0, 0, 2, ' ', 0)
+		if !wantsJSON(im.cmd) {
+			showFileInterpretation(w, &im.File.Reading, true)
 		}
-		_ = w.Flush() // the error below says what matters
-		return fmt.Errorf("%s %s", name, asFlags(err.Error()))
+		_ = w.Flush() // The error returned below matters more than a write error.
+		return fmt.Errorf("%s %s", name, replaceParametersWithFlags(err.Error()))
 	}
 	return err
 }
 
-// A part has so many rows or bytes: a second of work, and well within the limits of a request.
+// These constants limit the rows that one import request carries. A full batch takes the cluster about a second,
+// and is well within the API's size limits.
 const (
-	partRows  = 10_000
-	partBytes = 8 << 20
+	maxBatchRows  = 10_000
+	maxBatchBytes = 8 << 20
 )
 
-// send sends all rows that can be taken. After a part that failed as a whole the rest is not sent, and has its problem.
-func (u *upload) send() (failed error) {
-	u.results = make([]api.ImportResult, len(u.File.Rows))
-	var rows, bundles []int // components come before what consists of them
-	for i := range u.results {
-		var unfit bool
-		if u.results[i], unfit = u.Unfit(i); unfit {
+// sendAllRows sends all valid rows in batches. If a whole batch fails, it sends no further batches, and marks the
+// rows that have no result with that error.
+func (im *importer) sendAllRows() (err error) {
+	im.results = make([]api.ImportResult, len(im.File.Rows))
+	var rows, bundles []int // Bundles are sent last, because their components must exist first.
+	for i := range im.results {
+		result, invalid := im.Unfit(i)
+		im.results[i] = result
+		if invalid {
 			continue
 		}
-		if strings.Contains(u.File.Rows[i].Fields, `,"components":[`) {
+		if strings.Contains(im.File.Rows[i].Fields, `,"components":[`) {
 			bundles = append(bundles, i)
 		} else {
 			rows = append(rows, i)
@@ -187,96 +196,99 @@ func (u *upload) send() (failed error) {
 	rows = append(rows, bundles...)
 	for rest := rows; len(rest) > 0; {
 		n, size := 0, 0
-		for ; n < min(len(rest), partRows) && size < partBytes; n++ {
-			size += len(u.File.Rows[rest[n]].Fields)
+		for ; n < min(len(rest), maxBatchRows) && size < maxBatchBytes; n++ {
+			size += len(im.File.Rows[rest[n]].Fields)
 		}
-		if failed = u.insist(rest[:n]); failed != nil {
-			u.giveUp(rest, failed)
+		err = im.sendWithRetries(rest[:n])
+		if err != nil {
+			im.failRemainingRows(rest, err)
 			break
 		}
-		if rest, u.sent = rest[n:], u.sent+n; len(rows) > n {
-			fmt.Fprintf(u.cmd.ErrOrStderr(), "Sent %d of %d rows\n", u.sent, len(rows))
+		rest = rest[n:]
+		im.rowsSent += n
+		if len(rows) > n {
+			fmt.Fprintf(im.cmd.ErrOrStderr(), "Sent %d of %d rows\n", im.rowsSent, len(rows))
 		}
 	}
-	return failed
+	return err
 }
 
-// dropUnsupportedExportTimes removes the export times from the rows if the cluster does not use format 6 yet,
-// because older nodes reject a row that has one. The counts then rely on the booked column.
-func (u *upload) dropUnsupportedExportTimes() error {
-	hasExportTime := func(row *stockfile.Row) bool { return row.ExportedAt != 0 }
-	if !u.Count || !slices.ContainsFunc(u.File.Rows, hasExportTime) {
-		return nil
-	}
-	var cluster api.Cluster
-	text, err := fetch(u.cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
-	if err == nil {
-		err = decode(text, &cluster)
-	}
-	if err != nil || cluster.Format >= int(format.Rules) {
-		return err
-	}
-	for _, row := range u.File.Rows {
-		row.ExportedAt = 0
-	}
-	return nil
-}
-
-// giveUp gives rows that have no result the problem that ended the import.
-func (u *upload) giveUp(rows []int, why error) {
-	p := problems.New(problems.UnknownOutcome, "The import stopped here: "+why.Error()+". Import the file again. No row is applied twice.")
+// failRemainingRows marks the given rows that have no result yet with the error that stopped the import.
+func (im *importer) failRemainingRows(rows []int, cause error) {
+	p := problems.New(problems.UnknownOutcome, "The import stopped here: "+cause.Error()+". Import the file again. No row is applied twice.")
 	for _, i := range rows {
-		if r := &u.results[i]; r.Outcome == "" {
-			r.Outcome, r.Status, r.Problem = api.ImportRefused, p.Status, p
+		if r := &im.results[i]; r.Outcome == "" {
+			r.Outcome = api.ImportRefused
+			r.Status = p.Status
+			r.Problem = p
 		}
 	}
 }
 
-// How often rows are sent whose shard, or whose node, does not answer, and the pause before the next time.
+// These constants control the retries of rows whose shard or node is temporarily unavailable.
 const (
-	importTries = 5
-	importPause = time.Second
+	maxImportAttempts   = 5
+	importRetryInterval = time.Second
 )
 
-// insist sends rows until each has a final answer. One that was sent before, and now exists as the row says, is done.
-func (u *upload) insist(rows []int) error {
-	query, first := make(map[string]string), api.TimeOf(time.Now())
+// sendWithRetries sends a batch, and retries its rows until each has a final result or maxImportAttempts is
+// reached.
+func (im *importer) sendWithRetries(rows []int) error {
+	query, firstAttemptAt := make(map[string]string), api.TimeOf(time.Now())
 	for _, name := range imports.Parameters {
-		query[name] = u.parameter(name)
+		query[name] = im.parameterValue(name)
 	}
-	for try := 1; ; try++ {
-		if try == 2 && u.BookedNow && u.CountedAt == 0 { // else what has left since the first try would come back
-			query["counted_at"] = first.String()
+	for attempt := 1; ; attempt++ {
+		// Date the count at the first attempt. Otherwise, a retry would add back units that have shipped since then.
+		if attempt == 2 && im.BookedNow && im.CountedAt == 0 {
+			query["counted_at"] = firstAttemptAt.String()
 		}
-		err := u.post(u.cmd.Context(), query, rows)
+		err := im.postRows(im.cmd.Context(), query, rows)
 		if err == nil {
 			rows = slices.DeleteFunc(slices.Clone(rows), func(i int) bool {
-				r, row := &u.results[i], u.File.Rows[i]
-				if try > 1 && r.Problem != nil && r.Problem.Code == allocator.CodeSKUExists.String() && r.Rules == "" && row.Units != nil && r.Before == *row.Units && r.Paused == u.Paused {
-					r.Outcome, r.Status, r.Problem = api.ImportSame, http.StatusOK, nil
+				r := &im.results[i]
+				if attempt > 1 && im.alreadyExistsAsImported(i) { // An earlier attempt probably created the SKU.
+					r.Outcome = api.ImportSame
+					r.Status = http.StatusOK
+					r.Problem = nil
 				}
 				return r.Problem == nil || !r.Problem.Retryable
 			})
 		}
-		p, answered := errors.AsType[*admin.Problem](err)
-		if len(rows) == 0 || try == importTries || answered && !p.Retryable || try == 1 && u.sent == 0 && admin.Unreached(err) || !sleep.For(u.cmd.Context(), importPause) {
+		p, responded := errors.AsType[*admin.Problem](err)
+		rejected := responded && !p.Retryable
+		neverConnected := attempt == 1 && im.rowsSent == 0 && admin.Unreached(err)
+		if len(rows) == 0 || attempt == maxImportAttempts || rejected || neverConnected {
 			return err
 		}
-		fmt.Fprintf(u.cmd.ErrOrStderr(), "Retrying %s\n", plural(len(rows), "row"))
+		if !sleep.For(im.cmd.Context(), importRetryInterval) {
+			return err
+		}
+		fmt.Fprintf(im.cmd.ErrOrStderr(), "Retrying %s\n", formatCount(len(rows), "row"))
 	}
 }
 
-// post sends rows once, and records their results with the line numbers and column headings of the file.
-func (u *upload) post(ctx context.Context, query map[string]string, rows []int) error {
+// alreadyExistsAsImported reports whether row i was rejected because its SKU exists, although the SKU has exactly the
+// stock, policy and pause state that the row would give it.
+func (im *importer) alreadyExistsAsImported(i int) bool {
+	r, row := &im.results[i], im.File.Rows[i]
+	if r.Problem == nil || r.Problem.Code != allocator.CodeSKUExists.String() {
+		return false
+	}
+	return r.Rules == "" && row.Units != nil && r.Before == *row.Units && r.Paused == im.Paused
+}
+
+// postRows sends rows once, and records their results with the line numbers and column headings of the file.
+func (im *importer) postRows(ctx context.Context, query map[string]string, rows []int) error {
 	var body []byte
 	for _, i := range rows {
-		body = u.File.Rows[i].Finished(body, u.Count)
+		body = im.File.Rows[i].Finished(body, im.Count)
 	}
-	results, err := u.postLines(ctx, query, body, len(rows))
+	results, err := im.postLines(ctx, query, body, len(rows))
 	var ambiguous []int // These are indexes into rows and results.
 	for n, result := range results {
-		u.results[rows[n]] = u.Adopt(rows[n], result, false)
-		if u.IsAmbiguous(rows[n], result) {
+		im.results[rows[n]] = im.Adopt(rows[n], result, false)
+		if im.IsAmbiguous(rows[n], result) {
 			ambiguous = append(ambiguous, n)
 		}
 	}
@@ -285,12 +297,12 @@ func (u *upload) post(ctx context.Context, query map[string]string, rows []int) 
 	}
 	skus := make([]string, len(ambiguous))
 	for k, n := range ambiguous {
-		skus[k] = u.File.Rows[rows[n]].SKU
+		skus[k] = im.File.Rows[rows[n]].SKU
 	}
-	missing := u.missingSKUs(ctx, skus)
+	missing := im.missingSKUs(ctx, skus)
 	for k, n := range ambiguous {
 		if missing[skus[k]] {
-			u.results[rows[n]] = u.Adopt(rows[n], results[n], true)
+			im.results[rows[n]] = im.Adopt(rows[n], results[n], true)
 		}
 	}
 	return nil
@@ -299,13 +311,13 @@ func (u *upload) post(ctx context.Context, query map[string]string, rows []int) 
 // missingSKUs returns the set of the given SKUs that do not exist. It uses a dry run of an import, because every release
 // that imports counts supports that request. The set only selects the message for rows that are rejected anyway, so a
 // failed lookup is not an error and leaves the set incomplete.
-func (u *upload) missingSKUs(ctx context.Context, skus []string) map[string]bool {
+func (im *importer) missingSKUs(ctx context.Context, skus []string) map[string]bool {
 	var body []byte
 	for _, sku := range skus {
 		name, _ := json.Marshal(sku) // A string can always be encoded.
 		body = fmt.Appendf(body, `{"sku":%s,"on_hand":0}`+"\n", name)
 	}
-	results, _ := u.postLines(ctx, map[string]string{"dry_run": "1"}, body, len(skus))
+	results, _ := im.postLines(ctx, map[string]string{"dry_run": "1"}, body, len(skus))
 	missing := make(map[string]bool)
 	for i, result := range results {
 		missing[skus[i]] = result.Problem == nil || result.Problem.Code != allocator.CodeSKUExists.String()
@@ -315,8 +327,8 @@ func (u *upload) missingSKUs(ctx context.Context, skus []string) map[string]bool
 
 // postLines sends an import request with one JSON row per line, and reads count results. If the response breaks off,
 // it returns the results that have arrived together with the error.
-func (u *upload) postLines(ctx context.Context, query map[string]string, body []byte, count int) ([]api.ImportResult, error) {
-	response, err := u.client.Stream(ctx, admin.Request{
+func (im *importer) postLines(ctx context.Context, query map[string]string, body []byte, count int) ([]api.ImportResult, error) {
+	response, err := im.client.Stream(ctx, admin.Request{
 		Method: http.MethodPost, Path: "/v1/skus/import", Query: query,
 		Header: map[string]string{"Content-Type": "application/x-ndjson"}, Body: bytes.NewReader(body),
 	})

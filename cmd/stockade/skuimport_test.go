@@ -16,18 +16,18 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// TestImportInParts sends more rows than a part has to a node that loses its first answer, and has no leader for one row once.
-func TestImportInParts(t *testing.T) {
+// TestImportInBatches sends more rows than a part has to a node that loses its first answer, and has no leader for one row once.
+func TestImportInBatches(t *testing.T) {
 	var file strings.Builder
 	file.WriteString("SKU;Text;Stock\nbad;;2,5\n")
-	for i := range partRows + 2 {
+	for i := range maxBatchRows + 2 {
 		fmt.Fprintf(&file, "S%d;a long text;7\n", i)
 	}
 	path := filepath.Join(t.TempDir(), "stock.csv")
 	if err := os.WriteFile(path, []byte(file.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	there, sizes := map[string]int64{"S1": 3}, []int{}
+	stock, sizes := map[string]int64{"S1": 3}, []int{}
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var results []api.ImportResult
 		for lines := bufio.NewScanner(r.Body); lines.Scan(); {
@@ -36,12 +36,12 @@ func TestImportInParts(t *testing.T) {
 				t.Errorf("%s: %v", lines.Text(), err)
 			}
 			result := api.ImportResult{SKU: row.SKU, Outcome: api.ImportRefused}
-			if units, exists := there[row.SKU]; exists {
+			if units, exists := stock[row.SKU]; exists {
 				result.Before, result.Problem = units, problems.New("sku-exists", "It exists.")
 			} else if row.SKU == "S2" && len(sizes) < 2 {
 				result.Problem = problems.New("shard-unavailable", "No leader.")
 			} else {
-				there[row.SKU], result.Outcome, result.After = row.OnHand, api.ImportCreated, row.OnHand
+				stock[row.SKU], result.Outcome, result.After = row.OnHand, api.ImportCreated, row.OnHand
 			}
 			results = append(results, result)
 		}
@@ -53,9 +53,9 @@ func TestImportInParts(t *testing.T) {
 		}
 	}))
 	defer node.Close()
-	r := runArgs(t, "sku", "import", path, "--json", "--ops-url", node.URL)
+	r := runCLI(t, "sku", "import", path, "--json", "--ops-url", node.URL)
 	var s api.ImportSummary
-	if err := json.Unmarshal([]byte(r.Stdout), &s); err != nil || s.Created != 3 || s.Same != partRows-2 || s.Refused != 2 || len(there) != partRows+2 {
+	if err := json.Unmarshal([]byte(r.Stdout), &s); err != nil || s.Created != 3 || s.Same != maxBatchRows-2 || s.Refused != 2 || len(stock) != maxBatchRows+2 {
 		t.Errorf("%d created, %d the same, %+v: %v\n%s", s.Created, s.Same, s.Reasons, err, r.Stderr)
 	}
 	if fmt.Sprint(sizes) != "[10000 10000 1 2]" || !strings.Contains(r.Stderr, "10000 of 10002 rows") {
@@ -63,13 +63,13 @@ func TestImportInParts(t *testing.T) {
 	}
 }
 
-// TestAsFlags: what a question proposes can be pasted.
-func TestAsFlags(t *testing.T) {
+// TestReplaceParametersWithFlags: what a question proposes can be pasted.
+func TestReplaceParametersWithFlags(t *testing.T) {
 	const want = `It has two: specify --columns 'on_hand=Ann'\''s stock' or --counted-at TIME. Then go on.`
-	if got := asFlags("It has two: choose with booked=now."); got != "It has two: specify --booked now." {
+	if got := replaceParametersWithFlags("It has two: choose with booked=now."); got != "It has two: specify --booked now." {
 		t.Errorf("the wording of an older node becomes %q", got)
 	}
-	if got := asFlags("It has two: specify columns=on_hand=Ann's stock or counted_at=TIME. Then go on."); got != want {
+	if got := replaceParametersWithFlags("It has two: specify columns=on_hand=Ann's stock or counted_at=TIME. Then go on."); got != want {
 		t.Error(got)
 	}
 }

@@ -21,7 +21,7 @@ import (
 func newSKUPutCommand() *cobra.Command {
 	var onHand int64
 	var replace bool
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:        "put SKU",
 		SuggestFor: []string{"create", "add", "new"},
 		Short:      "Create a SKU or replace its policy",
@@ -35,22 +35,22 @@ setting that you omit returns to its default. To change individual settings, use
 		Example: "  stockade sku put demo --on-hand 1000 --max-per-buyer 2",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 && strings.Trim(args[1], "0123456789") == "" {
-				return usagef(cmd, "%s; to set the initial stock, pass --on-hand %s", argsReason(cmd, args), args[1])
+				return usageErrorf(cmd, "%s; to set the initial stock, pass --on-hand %s", wrongArgsMessage(cmd, args), args[1])
 			}
 			return cobra.ExactArgs(1)(cmd, args)
 		},
 	})
 	cmd.Flags().Int64Var(&onHand, "on-hand", 0, "initial stock of a new SKU, in `UNITS`")
 	cmd.Flags().BoolVar(&replace, "replace", false, "replace the whole policy of an existing SKU")
-	destructiveFlags(cmd, "replace")
+	markFlagsDestructive(cmd, "replace")
 	createOnly := cmd.Flags().Bool("create-only", false, "fail if the SKU exists")
 	_ = cmd.Flags().MarkDeprecated("create-only", "this is the default unless you pass --replace") // it exists
 	policy := newPolicyFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *createOnly && replace {
-			return usagef(cmd, "--create-only cannot be combined with --replace")
+			return usageErrorf(cmd, "--create-only cannot be combined with --replace")
 		}
-		body, header, err := policy.request(cmd)
+		body, header, err := policy.buildRequest(cmd)
 		if err != nil {
 			return err
 		}
@@ -65,16 +65,16 @@ setting that you omit returns to its default. To change individual settings, use
 		header["Idempotency-Key"] = client.NewKey()
 		if !replace {
 			if header["If-Match"] != "" {
-				return usagef(cmd, "--if-match requires --replace")
+				return usageErrorf(cmd, "--if-match requires --replace")
 			}
 			header["If-None-Match"] = "*"
 		} else if header["If-Match"] == "" && !cmd.Flags().Changed("on-hand") {
 			header["If-Match"] = "*" // also what is to open later
 		}
-		err = ask(cmd, admin.Request{Method: http.MethodPut, Path: skuPath(args[0], ""), Header: header, Body: body}, showSKU)
+		err = fetchAndPrint(cmd, admin.Request{Method: http.MethodPut, Path: skuPath(args[0], ""), Header: header, Body: body}, showSKU)
 		var p *admin.Problem
 		if !replace && errors.As(err, &p) && p.Status == http.StatusPreconditionFailed {
-			return translated{err: err, line: policy.resets(cmd, args[0])}
+			return translatedError{err: err, message: policy.alreadyExistsMessage(cmd, args[0])}
 		}
 		return err
 	}
@@ -82,7 +82,7 @@ setting that you omit returns to its default. To change individual settings, use
 }
 
 func newSKUSetCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:        "set SKU",
 		SuggestFor: []string{"update", "change", "edit", "patch"},
 		Short:      "Change individual settings of a SKU's policy",
@@ -99,14 +99,14 @@ removes that key.`,
 	})
 	policy := newPolicyFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		body, header, err := policy.request(cmd)
+		body, header, err := policy.buildRequest(cmd)
 		if err != nil {
 			return err
 		}
 		if len(body) == 0 {
-			return usagef(cmd, "nothing to change: pass at least one policy flag")
+			return usageErrorf(cmd, "nothing to change: pass at least one policy flag")
 		}
-		return ask(cmd, admin.Request{Method: http.MethodPatch, Path: skuPath(args[0], ""), Header: header, Body: body}, showSKU)
+		return fetchAndPrint(cmd, admin.Request{Method: http.MethodPatch, Path: skuPath(args[0], ""), Header: header, Body: body}, showSKU)
 	}
 	return cmd
 }
@@ -141,79 +141,79 @@ func newPolicyFlags(cmd *cobra.Command) policyFlags {
 	return policyFlags{f}
 }
 
-// components reads what a SKU shall consist of.
-func components(cmd *cobra.Command, text string) (json.RawMessage, error) {
+// parseComponents reads what a SKU shall consist of.
+func parseComponents(cmd *cobra.Command, text string) (json.RawMessage, error) {
 	var all []api.Component
 	for part := range strings.SplitSeq(text, ",") {
 		at := strings.LastIndexByte(part, '=')
 		units, err := strconv.ParseInt(part[at+1:], 10, 64)
 		if at < 1 || err != nil {
-			return nil, usagef(cmd, "invalid value %q for --components: must be a list such as lamp=1,bulb=2", text)
+			return nil, usageErrorf(cmd, "invalid value %q for --components: must be a list such as lamp=1,bulb=2", text)
 		}
 		all = append(all, api.Component{SKU: part[:at], Quantity: units})
 	}
 	return json.Marshal(all)
 }
 
-// fieldOf is the API's name of a flag's field.
-func fieldOf(flag string) string { return strings.ReplaceAll(flag, "-", "_") }
+// apiFieldName is the API's name of a flag's field.
+func apiFieldName(flag string) string { return strings.ReplaceAll(flag, "-", "_") }
 
-// request returns the headers and the fields of the flags that were given; an
+// buildRequest returns the headers and the fields of the flags that were given; an
 // empty text becomes null.
-func (p policyFlags) request(cmd *cobra.Command) (body map[string]json.RawMessage, header map[string]string, err error) {
+func (p policyFlags) buildRequest(cmd *cobra.Command) (body map[string]json.RawMessage, header map[string]string, err error) {
 	body, header = make(map[string]json.RawMessage), make(map[string]string)
 	p.VisitAll(func(f *pflag.Flag) {
 		if !f.Changed || err != nil {
 			return
 		}
-		body[fieldOf(f.Name)], err = fieldValue(cmd, f)
+		body[apiFieldName(f.Name)], err = encodeFlagValue(cmd, f)
 	})
 	if version, _ := cmd.Flags().GetUint64("if-match"); version != 0 {
 		header["If-Match"] = fmt.Sprintf("%q", strconv.FormatUint(version, 10))
 	} else if err == nil && cmd.Flags().Changed("if-match") {
-		err = usagef(cmd, "invalid value 0 for --if-match: versions start at 1")
+		err = usageErrorf(cmd, "invalid value 0 for --if-match: versions start at 1")
 	}
 	return body, header, err
 }
 
-// fieldValue is a flag's value as JSON; nil for an empty text.
-func fieldValue(cmd *cobra.Command, f *pflag.Flag) (json.RawMessage, error) {
+// encodeFlagValue is a flag's value as JSON; nil for an empty text.
+func encodeFlagValue(cmd *cobra.Command, f *pflag.Flag) (json.RawMessage, error) {
 	text := f.Value.String()
 	switch {
 	case text == "":
 		return nil, nil
 	case f.Name == "components":
-		return components(cmd, text)
+		return parseComponents(cmd, text)
 	case f.Value.Type() != "string":
 		return json.RawMessage(text), nil
 	case f.Name == "metadata":
 		if !json.Valid([]byte(text)) {
-			return nil, usagef(cmd, "invalid value for --metadata: must be valid JSON")
+			return nil, usageErrorf(cmd, "invalid value for --metadata: must be valid JSON")
 		}
 		return json.RawMessage(text), nil
 	case strings.HasSuffix(f.Name, "-at") && new(api.Time).UnmarshalText([]byte(text)) != nil:
-		return nil, usagef(cmd, "invalid value %q for --%s: must be a time such as %s", text, f.Name, time.DateOnly+"T09:00:00Z")
+		return nil, usageErrorf(cmd, "invalid value %q for --%s: must be a time such as %s", text, f.Name, time.DateOnly+"T09:00:00Z")
 	}
 	return json.Marshal(text)
 }
 
-// resets says that a SKU exists, and which fields of its policy a replacement
+// alreadyExistsMessage says that a SKU exists, and which fields of its policy a replacement
 // would reset.
-func (p policyFlags) resets(cmd *cobra.Command, sku string) string {
-	var now map[string]json.RawMessage
-	var lost []string
-	body, err := fetch(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(sku, "")})
-	if err == nil && decode(body, &now) == nil {
+func (p policyFlags) alreadyExistsMessage(cmd *cobra.Command, sku string) string {
+	var current map[string]json.RawMessage
+	var wouldReset []string
+	body, err := callAPI(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(sku, "")})
+	if err == nil && decodeResponse(body, &current) == nil {
 		p.VisitAll(func(f *pflag.Flag) {
-			value := strings.Trim(string(now[fieldOf(f.Name)]), `"`)
+			value := strings.Trim(string(current[apiFieldName(f.Name)]), `"`)
 			if !f.Changed && value != "" && value != f.DefValue {
-				lost = append(lost, "--"+f.Name+" (now "+value+")")
+				wouldReset = append(wouldReset, "--"+f.Name+" (now "+value+")")
 			}
 		})
 	}
 	text := "SKU " + sku + " already exists, so nothing was changed. "
-	if len(lost) > 0 {
-		text += "Replacing its policy would reset " + strings.Join(lost, ", ") + ". "
+	if len(wouldReset) > 0 {
+		text += "Replacing its policy would reset " + strings.Join(wouldReset, ", ") + ". "
 	}
 	return text + `To change individual settings, use "stockade sku set". To add units, use "stockade sku restock". ` +
 		"To replace the whole policy, pass --replace. (stockade explain precondition-failed)"

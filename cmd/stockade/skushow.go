@@ -13,7 +13,7 @@ import (
 // showSKU prints a SKU for people.
 func showSKU(w io.Writer, sku *api.SKU) {
 	if sku.AsOf == 0 { // the change is done, but reading the SKU back failed
-		fmt.Fprintf(w, "The change was applied, and SKU %s is at version %d. Its stock levels are temporarily unavailable.\n%s", sku.SKU, sku.Version, effect(sku.Effect))
+		fmt.Fprintf(w, "The change was applied, and SKU %s is at version %d. Its stock levels are temporarily unavailable.\n%s", sku.SKU, sku.Version, formatPropagation(sku.Effect))
 		return
 	}
 	fmt.Fprintf(w, "sku\t%s\n", sku.SKU)
@@ -23,10 +23,10 @@ func showSKU(w io.Writer, sku *api.SKU) {
 			fmt.Fprintf(w, "  component\t%d %s\n", c.Quantity, c.SKU)
 		}
 	} else {
-		showStock(w, sku)
+		showStockLevels(w, sku)
 	}
-	fmt.Fprintf(w, "max per reservation\t%s\n", limit(sku.MaxPerReservation))
-	fmt.Fprintf(w, "max per buyer\t%s\n", limit(sku.MaxPerBuyer))
+	fmt.Fprintf(w, "max per reservation\t%s\n", formatLimit(sku.MaxPerReservation))
+	fmt.Fprintf(w, "max per buyer\t%s\n", formatLimit(sku.MaxPerBuyer))
 	if sku.LimitGroup != "" {
 		fmt.Fprintf(w, "  limit group\t%s\n", sku.LimitGroup)
 	}
@@ -35,7 +35,7 @@ func showSKU(w io.Writer, sku *api.SKU) {
 		fmt.Fprintf(w, "  with extensions\t%d s maximum\n", sku.MaxHoldSeconds)
 	}
 	fmt.Fprintf(w, "late confirm\t%s\n", sku.LateConfirm)
-	fmt.Fprintf(w, "sale\t%s\n", sale(sku))
+	fmt.Fprintf(w, "sale\t%s\n", formatSaleWindow(sku))
 	fmt.Fprintf(w, "version\t%d\n", sku.Version)
 	if len(sku.Buckets) > 0 && len(sku.Components) == 0 {
 		fmt.Fprintf(w, "\nSHARD\tAVAILABLE\tRESERVED\tCOMMITTED\n")
@@ -43,18 +43,18 @@ func showSKU(w io.Writer, sku *api.SKU) {
 			fmt.Fprintf(w, "%d\t%d\t%d\t%d\n", b.Shard, b.Available, b.Reserved, b.Committed)
 		}
 	}
-	if words := effect(sku.Effect); words != "" {
+	if words := formatPropagation(sku.Effect); words != "" {
 		fmt.Fprintf(w, "\n%s", words)
 	}
 }
 
-// showStock prints how many units there are.
-func showStock(w io.Writer, sku *api.SKU) {
+// showStockLevels prints how many units there are.
+func showStockLevels(w io.Writer, sku *api.SKU) {
 	fmt.Fprintf(w, "on hand\t%d\n", sku.OnHand)
 	fmt.Fprintf(w, "  available\t%d\n", sku.Available)
 	fmt.Fprintf(w, "  reserved\t%d\n", sku.Reserved)
 	fmt.Fprintf(w, "  committed\t%d\n", sku.Committed)
-	fmt.Fprintf(w, "  in transit\t%d%s\n", sku.InTransit, arriving(sku.InTransit))
+	fmt.Fprintf(w, "  in transit\t%d%s\n", sku.InTransit, inTransitNote(sku.InTransit))
 	fmt.Fprintf(w, "  safety stock\t%d\n", sku.SafetyStock)
 	if sku.Short != 0 {
 		fmt.Fprintf(w, "  shortfall\t%d (missing in a count, or shipped before the restock was reported; incoming stock covers this first)\n", sku.Short)
@@ -71,17 +71,17 @@ func showStock(w io.Writer, sku *api.SKU) {
 	fmt.Fprintf(w, "book inventory\t%d\n", sku.Booked)
 }
 
-// arriving explains units that are in no bucket.
-func arriving(units int64) string {
+// inTransitNote explains units that are in no bucket.
+func inTransitNote(units int64) string {
 	if units == 0 {
 		return ""
 	}
 	return " (moving between shards; available again shortly)"
 }
 
-// effect says in a line whether a change has reached all shards; "" without a
+// formatPropagation says in a line whether a change has reached all shards; "" without a
 // change.
-func effect(e api.Effect) string {
+func formatPropagation(e api.Effect) string {
 	switch {
 	case len(e.PendingShards) > 0:
 		return fmt.Sprintf("NOT YET IN EFFECT on %s: no acknowledgment arrived in time. The change is stored, and each shard applies it as soon as it is reachable. Run the command again to check.\n", api.ShardList(e.PendingShards))
@@ -99,22 +99,22 @@ func showSKUs(w io.Writer, all []api.SKUSummary) {
 		if sku.Available != nil {
 			available = strconv.FormatInt(*sku.Available, 10)
 		}
-		plan := []string{"-", "-", "-"}
+		policy := []string{"-", "-", "-"}
 		for i, at := range []api.Time{sku.SaleStartsAt, sku.SaleEndsAt} {
 			if at != 0 {
-				plan[i] = at.String()
+				policy[i] = at.String()
 			}
 		}
 		if sku.MaxPerBuyer != 0 {
-			plan[2] = strconv.FormatInt(sku.MaxPerBuyer, 10)
+			policy[2] = strconv.FormatInt(sku.MaxPerBuyer, 10)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%t\t%s\t%s\n", sku.SKU, available, sku.OnHand, sku.Version, sku.Paused, strings.Join(plan, "\t"), strings.Join(strings.FieldsFunc(sku.Name, unicode.IsControl), " "))
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%t\t%s\t%s\n", sku.SKU, available, sku.OnHand, sku.Version, sku.Paused, strings.Join(policy, "\t"), strings.Join(strings.FieldsFunc(sku.Name, unicode.IsControl), " "))
 	}
 }
 
 // showBuyer prints how much of a buyer's limit is used.
 func showBuyer(w io.Writer, b *api.Buyer) {
-	fmt.Fprintf(w, "%s: buyer %s has %s counted toward the per-buyer limit (max per buyer: %s)\n", b.SKU, b.BuyerID, plural(b.Counted, "unit"), limit(b.MaxPerBuyer))
+	fmt.Fprintf(w, "%s: buyer %s has %s counted toward the per-buyer limit (max per buyer: %s)\n", b.SKU, b.BuyerID, formatCount(b.Counted, "unit"), formatLimit(b.MaxPerBuyer))
 }
 
 func showAvailability(w io.Writer, a *api.Availability) {
@@ -122,7 +122,7 @@ func showAvailability(w io.Writer, a *api.Availability) {
 	if a.ExpectedAt != 0 {
 		expected = ", restock expected at " + a.ExpectedAt.String()
 	}
-	fmt.Fprintf(w, "%s: %s%s, as of %s\n", a.SKU, saleStatus(a), expected, a.AsOf)
+	fmt.Fprintf(w, "%s: %s%s, as of %s\n", a.SKU, formatSaleStatus(a), expected, a.AsOf)
 	if len(a.Shards) > 0 {
 		fmt.Fprintf(w, "\nSHARD\tAPPLIED\tAVAILABLE\tIN TRANSIT\tWAITING\n")
 	}
@@ -131,8 +131,8 @@ func showAvailability(w io.Writer, a *api.Availability) {
 	}
 }
 
-// saleStatus says whether a SKU can be bought, and if not, why.
-func saleStatus(a *api.Availability) string {
+// formatSaleStatus says whether a SKU can be bought, and if not, why.
+func formatSaleStatus(a *api.Availability) string {
 	switch {
 	case a.Status == api.SalePaused:
 		return "the sale is paused"
@@ -150,24 +150,24 @@ func saleStatus(a *api.Availability) string {
 	return fmt.Sprintf("%d available", a.Available)
 }
 
-// plural writes a number with a noun in the matching form, such as "1 unit" or "2 units".
-func plural[N int | int64](n N, noun string) string {
+// formatCount writes a number with a noun in the matching form, such as "1 unit" or "2 units".
+func formatCount[N int | int64](n N, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}
 	return fmt.Sprintf("%d %s", n, noun)
 }
 
-// limit writes a limit, for which 0 means none.
-func limit(n int64) string {
+// formatLimit writes a limit, for which 0 means none.
+func formatLimit(n int64) string {
 	if n == 0 {
 		return "no limit"
 	}
 	return strconv.FormatInt(n, 10)
 }
 
-// sale says when a SKU is for sale.
-func sale(sku *api.SKU) string {
+// formatSaleWindow says when a SKU is for sale.
+func formatSaleWindow(sku *api.SKU) string {
 	var words []string
 	if sku.Paused {
 		words = append(words, "paused")
@@ -184,7 +184,7 @@ func sale(sku *api.SKU) string {
 	return strings.Join(words, ", ")
 }
 
-func showAudit(w io.Writer, audit *api.Audit) {
+func showReconciliation(w io.Writer, audit *api.Audit) {
 	fmt.Fprintf(w, "SHARD\tIN\tOUT\tUNSOLD\tCOMMITTED\tAVAILABLE\tRESERVED\tSAFETY STOCK\tWAITING\n")
 	for _, s := range audit.Shards {
 		fmt.Fprintf(w, "%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\n", s.Shard, s.In, s.Out, s.Held, s.Sold, s.Available, s.Reserved, s.SafetyStock, s.Waiting)

@@ -10,7 +10,7 @@ import (
 // TestAuditLabelsUnsoldUnits checks that the field "held" is not labeled like reserved units.
 func TestAuditLabelsUnsoldUnits(t *testing.T) {
 	var out strings.Builder
-	showAudit(&out, &api.Audit{Balanced: true, Shards: []api.AuditShard{
+	showReconciliation(&out, &api.Audit{Balanced: true, Shards: []api.AuditShard{
 		{Books: api.Books{In: 10, Held: 9, Sold: 1, Available: 4, Reserved: 2, SafetyStock: 3}},
 	}})
 	for _, want := range []string{"IN\tOUT\tUNSOLD\tCOMMITTED\t", "\n0\t10\t0\t9\t1\t4\t2\t3\t", "UNSOLD = available + reserved + safety stock"} {

@@ -13,7 +13,7 @@ import (
 )
 
 func newSplitCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "split",
 		Short: "Activate all shards (irreversible)",
 		Long: `Activate all shards. By default, a new cluster has one active shard. Activate the
@@ -36,30 +36,30 @@ set later does not count units from before the activation.
 This cannot be undone. On a terminal, the command asks for confirmation.`,
 		Args: cobra.NoArgs,
 	})
-	yes := addYesFlag(destructive(cmd))
+	yes := addYesFlag(markDestructive(cmd))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !*yes && isTerminal(cmd.InOrStdin()) {
-			asked := cmd.ErrOrStderr()
-			fmt.Fprintln(asked, `This activates all shards and cannot be undone. See "stockade cluster split --help" for when it helps and how to prepare.`)
-			if !typed(cmd, asked, "split") {
+			prompt := cmd.ErrOrStderr()
+			fmt.Fprintln(prompt, `This activates all shards and cannot be undone. See "stockade cluster split --help" for when it helps and how to prepare.`)
+			if !promptForPhrase(cmd, prompt, "split") {
 				return errors.New("canceled: no shards were activated")
 			}
 		}
-		if _, err := fetch(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/cluster/split"}); err != nil {
+		if _, err := callAPI(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/cluster/split"}); err != nil {
 			return err
 		}
-		return ask(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}, showSplit)
+		return fetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}, showActiveShards)
 	}
 	return cmd
 }
 
-// showSplit says who sells now.
-func showSplit(w io.Writer, c *api.Cluster) {
+// showActiveShards says who sells now.
+func showActiveShards(w io.Writer, c *api.Cluster) {
 	leads := make(map[string]int)
 	for _, s := range c.Shards {
 		if s.Leader != nil && !s.Idle {
 			leads[*s.Leader]++
 		}
 	}
-	fmt.Fprintf(w, "All shards are active: %s, led by %s. The console shows how each SKU's stock is rebalanced.\n", plural(len(c.Shards), "shard"), plural(len(leads), "node"))
+	fmt.Fprintf(w, "All shards are active: %s, led by %s. The console shows how each SKU's stock is rebalanced.\n", formatCount(len(c.Shards), "shard"), formatCount(len(leads), "node"))
 }

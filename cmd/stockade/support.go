@@ -55,14 +55,14 @@ by an admin action.`,
 		if err != nil {
 			return err
 		}
-		b := &bundle{zip: zip.NewWriter(file), client: client}
-		b.document("version.json", ownVersions(), nil)
-		b.document("doctor.json", doctor.Examine(cmd.Context(), client, s.OpsURLs(), s.Text("data-dir")), nil)
-		b.nodes(cmd.Context(), s.OpsURLs())
-		b.machine(cmd.Context(), s.Text("data-dir"))
+		b := &supportBundle{zip: zip.NewWriter(file), client: client}
+		b.addJSON("version.json", readVersionInfo(), nil)
+		b.addJSON("doctor.json", doctor.Examine(cmd.Context(), client, s.OpsURLs(), s.Text("data-dir")), nil)
+		b.addNodeFiles(cmd.Context(), s.OpsURLs())
+		b.addMachineFiles(cmd.Context(), s.Text("data-dir"))
 		missing := strings.Join(b.missing, "")
-		b.add("missing.txt", []byte(missing), nil)
-		if err := errors.Join(b.err, b.zip.Close(), file.Close()); err != nil {
+		b.addFile("missing.txt", []byte(missing), nil)
+		if err := errors.Join(b.writeErr, b.zip.Close(), file.Close()); err != nil {
 			return errors.Join(err, os.Remove(name))
 		}
 		fmt.Fprint(cmd.ErrOrStderr(), missing)
@@ -71,35 +71,35 @@ by an admin action.`,
 	})
 }
 
-// bundle is the file that is being written.
-type bundle struct {
-	zip     *zip.Writer
-	client  *http.Client
-	missing []string
-	err     error // of writing
+// supportBundle is the file that is being written.
+type supportBundle struct {
+	zip      *zip.Writer
+	client   *http.Client
+	missing  []string
+	writeErr error // of writing
 }
 
-// add adds a part, or why there is none.
-func (b *bundle) add(name string, content []byte, lack error) {
-	if lack != nil {
-		b.missing = append(b.missing, fmt.Sprintf("could not collect %s: %v\n", name, lack))
+// addFile adds a part, or why there is none.
+func (b *supportBundle) addFile(name string, content []byte, collectErr error) {
+	if collectErr != nil {
+		b.missing = append(b.missing, fmt.Sprintf("could not collect %s: %v\n", name, collectErr))
 		return
 	}
 	w, err := b.zip.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Deflate, Modified: time.Now()})
 	if err == nil {
 		_, err = w.Write(content)
 	}
-	b.err = cmp.Or(b.err, err)
+	b.writeErr = cmp.Or(b.writeErr, err)
 }
 
-func (b *bundle) document(name string, v any, lack error) {
+func (b *supportBundle) addJSON(name string, v any, collectErr error) {
 	text, err := json.MarshalIndent(v, "", "  ")
-	b.add(name, text, cmp.Or(lack, err))
+	b.addFile(name, text, cmp.Or(collectErr, err))
 }
 
-func (b *bundle) get(ctx context.Context, base, path string, query map[string]string) ([]byte, error) {
-	const patience = 5 * time.Second
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (b *supportBundle) get(ctx context.Context, base, path string, query map[string]string) ([]byte, error) {
+	const timeout = 5 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	body, err := admin.New(base, b.client).Do(ctx, admin.Request{Method: http.MethodGet, Path: path, Query: query})
 	if p, ok := errors.AsType[*admin.Problem](err); ok && path == "/readyz" {
@@ -108,46 +108,46 @@ func (b *bundle) get(ctx context.Context, base, path string, query map[string]st
 	return body, err
 }
 
-// nodes adds what each node says that the first URL with an answer names.
-func (b *bundle) nodes(ctx context.Context, urls []string) {
+// addNodeFiles adds what each node says that the first URL with an answer names.
+func (b *supportBundle) addNodeFiles(ctx context.Context, urls []string) {
 	var c api.Cluster
 	for _, base := range urls {
 		body, err := b.get(ctx, base, "/v1/cluster", nil)
-		if err = cmp.Or(err, decode(body, &c)); err != nil {
-			b.add(base, nil, err)
+		if err = cmp.Or(err, decodeResponse(body, &c)); err != nil {
+			b.addFile(base, nil, err)
 			continue
 		}
 		scheme, _, _ := strings.Cut(base, "//")
 		for _, n := range c.Nodes {
-			dir, at := "nodes/"+filepath.Base(n.ID)+"/", scheme+"//"+n.Ops
-			body, err := b.get(ctx, at, "/v1/cluster", nil)
-			if b.add(dir+"cluster.json", body, err); err != nil {
+			dir, nodeURL := "nodes/"+filepath.Base(n.ID)+"/", scheme+"//"+n.Ops
+			body, err := b.get(ctx, nodeURL, "/v1/cluster", nil)
+			if b.addFile(dir+"cluster.json", body, err); err != nil {
 				continue
 			}
-			body, err = b.get(ctx, at, "/readyz", map[string]string{"verbose": "1"})
-			b.add(dir+"ready.json", body, err)
-			body, err = b.get(ctx, at, "/metrics", nil)
-			b.add(dir+"metrics.txt", body, err)
-			body, err = b.get(ctx, at, "/debug/pprof/goroutine", map[string]string{"debug": "1"}) // without arguments
-			b.add(dir+"goroutines.txt", body, err)
+			body, err = b.get(ctx, nodeURL, "/readyz", map[string]string{"verbose": "1"})
+			b.addFile(dir+"ready.json", body, err)
+			body, err = b.get(ctx, nodeURL, "/metrics", nil)
+			b.addFile(dir+"metrics.txt", body, err)
+			body, err = b.get(ctx, nodeURL, "/debug/pprof/goroutine", map[string]string{"debug": "1"}) // without arguments
+			b.addFile(dir+"goroutines.txt", body, err)
 		}
 		return
 	}
 }
 
-// machine adds what only this machine has.
-func (b *bundle) machine(ctx context.Context, dataDir string) {
+// addMachineFiles adds what only this machine has.
+func (b *supportBundle) addMachineFiles(ctx context.Context, dataDir string) {
 	log, err := exec.CommandContext(ctx, "journalctl", "--unit", "stockade*", "--lines", "100000", "--output", "short-iso", "--quiet").Output()
 	if err != nil || len(log) == 0 {
 		err = errors.New("journalctl returned no Stockade logs for this user")
 	}
-	if b.add("log.txt", log, err); dataDir == "" {
-		b.add("inspect.json", nil, errors.New("--data-dir was not given"))
+	if b.addFile("log.txt", log, err); dataDir == "" {
+		b.addFile("inspect.json", nil, errors.New("--data-dir was not given"))
 		return
 	}
 	contents, err := inspect.Read(dataDir, false, false)
-	b.document("inspect.json", contents, err)
+	b.addJSON("inspect.json", contents, err)
 	if f := clusterconfig.Fault(dataDir); f != nil {
-		b.document(clusterconfig.FaultFile, f, nil)
+		b.addJSON(clusterconfig.FaultFile, f, nil)
 	}
 }

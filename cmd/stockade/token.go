@@ -49,22 +49,22 @@ A token with a SKU prefix is valid only for SKUs that start with that prefix.`,
   stockade token change shop --new-secret
   stockade token revoke shop`,
 	}
-	group.AddCommand(createAndMake(newTokenCreateCommand)...)
+	group.AddCommand(withMakeSynonym(newTokenCreateCommand)...)
 	group.AddCommand(newTokenListCommand(), newTokenChangeCommand(), newTokenRevokeCommand())
 	return group
 }
 
-// withToken gives a command flags for what a token is good for.
-func withToken(cmd *cobra.Command, want *api.PutTokenRequest) *cobra.Command {
+// withTokenFlags gives a command flags for what a token is good for.
+func withTokenFlags(cmd *cobra.Command, want *api.PutTokenRequest) *cobra.Command {
 	cmd.Flags().StringVar((*string)(&want.Role), "role", "", "the token's role: `read|sell|stock|admin`")
 	cmd.Flags().StringVar(&want.SKUPrefix, "sku-prefix", "", "restrict the token to SKUs that start with `TEXT`")
 	cmd.Flags().Int64Var(&want.RequestsPerSecond, "requests-per-second", 0, "rate limit of the token on each node and router (0: no limit)")
 	cmd.Flags().Var(new(settings.Span), "valid-for", "time from now until the token expires (0: never expires)")
-	return withAPI(cmd)
+	return withAPIFlags(cmd)
 }
 
-// newToken is a token with what it is made for: to be sent with requests.
-type newToken struct {
+// createdToken is a token with what it is made for: to be sent with requests.
+type createdToken struct {
 	api.Token
 	Secret string `json:"token"`
 }
@@ -74,7 +74,7 @@ func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecr
 	if flag := cmd.Flags().Lookup("valid-for"); flag.Changed {
 		span := time.Duration(*flag.Value.(*settings.Span))
 		if span < 0 {
-			return usagef(cmd, "--valid-for cannot be negative: to invalidate a token now, revoke it")
+			return usageErrorf(cmd, "--valid-for cannot be negative: to invalidate a token now, revoke it")
 		}
 		if want.ExpiresAt = 0; span > 0 {
 			want.ExpiresAt = api.TimeOf(time.Now().Add(span).Round(time.Second))
@@ -86,28 +86,28 @@ func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecr
 		secret, hash = access.NewSecret(name)
 		want.SHA256 = hex.EncodeToString(hash)
 	}
-	body, err := fetch(cmd, admin.Request{Method: http.MethodPut, Path: tokensPath + "/" + url.PathEscape(name), Header: header, Body: want})
+	body, err := callAPI(cmd, admin.Request{Method: http.MethodPut, Path: tokensPath + "/" + url.PathEscape(name), Header: header, Body: want})
 	if err != nil {
 		return err
 	}
 	if !newSecret {
-		return printAnswer(cmd, body, func(w io.Writer, k *api.Token) {
+		return printResponse(cmd, body, func(w io.Writer, k *api.Token) {
 			listed, _ := findToken(cmd, name) // which has its last use
 			showTokens(w, &api.Tokens{Tokens: []api.Token{*cmp.Or(listed, k)}})
 		})
 	}
-	if err := ownersAlone(cmd.OutOrStdout()); err != nil {
+	if err := restrictToOwner(cmd.OutOrStdout()); err != nil {
 		return err
 	}
-	made := newToken{Secret: secret}
-	if err := decode(body, &made.Token); err != nil {
+	created := createdToken{Secret: secret}
+	if err := decodeResponse(body, &created.Token); err != nil {
 		return err
 	}
-	return output(cmd, made, func(w io.Writer, made newToken) { fmt.Fprintln(w, made.Secret) })
+	return printDocument(cmd, created, func(w io.Writer, created createdToken) { fmt.Fprintln(w, created.Secret) })
 }
 
-// ownersAlone closes a file to others, which the shell has made for the output.
-func ownersAlone(out io.Writer) error {
+// restrictToOwner closes a file to others, which the shell has made for the output.
+func restrictToOwner(out io.Writer) error {
 	f, isFile := out.(*os.File)
 	if !isFile {
 		return nil
@@ -131,11 +131,11 @@ shell empties the file even if the command fails.`,
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if want.Role == "" {
-			return usagef(cmd, "--role is required: read, sell, stock or admin")
+			return usageErrorf(cmd, "--role is required: read, sell, stock or admin")
 		}
 		return putToken(cmd, args[0], want, true, map[string]string{"If-None-Match": "*"})
 	}
-	return withToken(cmd, &want)
+	return withTokenFlags(cmd, &want)
 }
 
 func newTokenChangeCommand() *cobra.Command {
@@ -149,17 +149,17 @@ With --new-secret, the command prints a new token. The old token stops working
 immediately.`,
 	}
 	newSecret := cmd.Flags().Bool("new-secret", false, "replace the secret and print the new token")
-	destructiveFlags(cmd, "new-secret")
+	markFlagsDestructive(cmd, "new-secret")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		now, err := findToken(cmd, args[0])
+		current, err := findToken(cmd, args[0])
 		if err != nil {
 			return err
 		}
 		for flag, keep := range map[string]func(){
-			"role":                func() { want.Role = now.Role },
-			"sku-prefix":          func() { want.SKUPrefix = now.SKUPrefix },
-			"valid-for":           func() { want.ExpiresAt = now.ExpiresAt },
-			"requests-per-second": func() { want.RequestsPerSecond = now.RequestsPerSecond },
+			"role":                func() { want.Role = current.Role },
+			"sku-prefix":          func() { want.SKUPrefix = current.SKUPrefix },
+			"valid-for":           func() { want.ExpiresAt = current.ExpiresAt },
+			"requests-per-second": func() { want.RequestsPerSecond = current.RequestsPerSecond },
 		} {
 			if !cmd.Flags().Changed(flag) {
 				keep()
@@ -167,11 +167,11 @@ immediately.`,
 		}
 		return putToken(cmd, args[0], want, *newSecret, nil)
 	}
-	return withToken(cmd, &want)
+	return withTokenFlags(cmd, &want)
 }
 
 func findToken(cmd *cobra.Command, name string) (*api.Token, error) {
-	all, err := answerTo[api.Tokens](cmd, admin.Request{Method: http.MethodGet, Path: tokensPath})
+	all, err := fetchJSON[api.Tokens](cmd, admin.Request{Method: http.MethodGet, Path: tokensPath})
 	if err != nil {
 		return nil, err
 	}
@@ -186,9 +186,9 @@ func findToken(cmd *cobra.Command, name string) (*api.Token, error) {
 func newTokenListCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List API tokens without their secrets"}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return ask(cmd, admin.Request{Method: http.MethodGet, Path: tokensPath}, showTokens)
+		return fetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: tokensPath}, showTokens)
 	}
-	return withAPI(cmd)
+	return withAPIFlags(cmd)
 }
 
 func newTokenRevokeCommand() *cobra.Command {
@@ -198,23 +198,23 @@ func newTokenRevokeCommand() *cobra.Command {
 On a terminal, the command shows when the token was last used and asks for
 confirmation.`
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		_, err := fetch(cmd, admin.Request{Method: http.MethodDelete, Path: tokensPath + "/" + url.PathEscape(args[0])})
+		_, err := callAPI(cmd, admin.Request{Method: http.MethodDelete, Path: tokensPath + "/" + url.PathEscape(args[0])})
 		return err
 	}
-	return afterQuestion(withAPI(cmd), func(cmd *cobra.Command, w io.Writer, args []string) (string, error) {
+	return withConfirmation(withAPIFlags(cmd), func(cmd *cobra.Command, w io.Writer, args []string) (string, error) {
 		k, err := findToken(cmd, args[0])
 		if err == nil {
-			fmt.Fprintf(w, "Token %s has the role %s. Last used: %s.\nRequests with this token will be rejected immediately. Clients that use it will need a new token.\n", k.Name, k.Role, lastUse(k))
+			fmt.Fprintf(w, "Token %s has the role %s. Last used: %s.\nRequests with this token will be rejected immediately. Clients that use it will need a new token.\n", k.Name, k.Role, formatLastUse(k))
 		}
 		return "revoke " + args[0], err
 	})
 }
 
-func lastUse(k *api.Token) string {
+func formatLastUse(k *api.Token) string {
 	if k.LastUsedAt == 0 {
 		return "no use on record"
 	}
-	return fmt.Sprintf("%s, from %s", howLongAgo(k.LastUsedAt), k.LastUsedFrom)
+	return fmt.Sprintf("%s, from %s", formatTimeAgo(k.LastUsedAt), k.LastUsedFrom)
 }
 
 // showTokens prints tokens for people.
@@ -225,6 +225,6 @@ func showTokens(w io.Writer, all *api.Tokens) {
 		if k.ExpiresAt != 0 {
 			ends = k.ExpiresAt.String()
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s*\t%s\t%s\t%s\n", k.Name, k.Role, k.SKUPrefix, limit(k.RequestsPerSecond), ends, lastUse(&k))
+		fmt.Fprintf(w, "%s\t%s\t%s*\t%s\t%s\t%s\n", k.Name, k.Role, k.SKUPrefix, formatLimit(k.RequestsPerSecond), ends, formatLastUse(&k))
 	}
 }

@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	topWidth   = 78   // columns, which every terminal has
-	topChart   = 40   // seconds in a chart
-	topSKUs    = 8    // SKUs in the list
-	topMessage = 4096 // KiB at most that the stream sends at once
+	topWidth        = 78   // columns, which every terminal has
+	topChartSeconds = 40   // seconds in a chart
+	topMaxSKUs      = 8    // SKUs in the list
+	topMaxEventKiB  = 4096 // KiB at most that the stream sends at once
 )
 
 func newTopCommand() *cobra.Command {
@@ -44,42 +44,42 @@ terminal, the command prints the display once and exits.`,
 			return err
 		}
 		out := cmd.OutOrStdout()
-		t := &top{out: out, terminal: isTerminal(out)}
+		t := &topView{out: out, isTerminal: isTerminal(out)}
 		return t.run(cmd.Context(), client, *sku)
 	})
 }
 
-// top shows what the console's stream sends.
-type top struct {
-	out      io.Writer
-	terminal bool
-	seconds  []api.Second // the oldest first
+// topView shows what the console's stream sends.
+type topView struct {
+	out        io.Writer
+	isTerminal bool
+	seconds    []api.Second // the oldest first
 }
 
 // run shows moments until ctx ends, or one if this is no terminal.
-func (t *top) run(ctx context.Context, client *admin.Client, sku string) error {
-	answer, err := client.Stream(ctx, admin.Request{Method: http.MethodGet, Path: "/console/stream", Query: map[string]string{"sku": sku}})
+func (t *topView) run(ctx context.Context, client *admin.Client, sku string) error {
+	response, err := client.Stream(ctx, admin.Request{Method: http.MethodGet, Path: "/console/stream", Query: map[string]string{"sku": sku}})
 	if err != nil {
 		return err
 	}
-	defer func() { _ = answer.Close() }()
-	if t.terminal {
+	defer func() { _ = response.Close() }()
+	if t.isTerminal {
 		fmt.Fprint(t.out, "\x1b[?1049h\x1b[?25lLoading …") // another screen, no cursor
 		defer fmt.Fprint(t.out, "\x1b[?25h\x1b[?1049l")    // and back
 	}
-	events := bufio.NewScanner(answer)
-	events.Buffer(nil, topMessage<<10)
+	events := bufio.NewScanner(response)
+	events.Buffer(nil, topMaxEventKiB<<10)
 	for events.Scan() {
 		text, ok := bytes.CutPrefix(events.Bytes(), []byte("data: "))
 		if !ok {
 			continue
 		}
 		var m api.Moment
-		if err := decode(text, &m); err != nil {
+		if err := decodeResponse(text, &m); err != nil {
 			return err
 		}
 		t.show(&m)
-		if !t.terminal {
+		if !t.isTerminal {
 			return nil
 		}
 	}
@@ -89,47 +89,47 @@ func (t *top) run(ctx context.Context, client *admin.Client, sku string) error {
 	return errors.Join(errors.New("the node closed the stream, probably because it is shutting down"), events.Err())
 }
 
-// take adds the seconds of a moment to those that are known.
-func (t *top) take(m *api.Moment) {
+// mergeSeconds adds the seconds of a moment to those that are known.
+func (t *topView) mergeSeconds(m *api.Moment) {
 	if len(m.Seconds) > 0 {
 		for len(t.seconds) > 0 && t.seconds[len(t.seconds)-1].At >= m.Seconds[0].At {
 			t.seconds = t.seconds[:len(t.seconds)-1]
 		}
 	}
 	t.seconds = append(t.seconds, m.Seconds...)
-	t.seconds = t.seconds[max(0, len(t.seconds)-topChart):]
+	t.seconds = t.seconds[max(0, len(t.seconds)-topChartSeconds):]
 }
 
 // show prints a moment, on a terminal over the one before.
-func (t *top) show(m *api.Moment) {
-	t.take(m)
+func (t *topView) show(m *api.Moment) {
+	t.mergeSeconds(m)
 	var b strings.Builder
-	line := func(format string, args ...any) { fmt.Fprintf(&b, format+t.code("K")+"\n", args...) }
-	line("%s%s %s", t.bold(m.Health.What), since(m.Health.Since), m.Health.Do)
+	line := func(format string, args ...any) { fmt.Fprintf(&b, format+t.escapeSequence("K")+"\n", args...) }
+	line("%s%s %s", t.bold(m.Health.What), formatSince(m.Health.Since), m.Health.Do)
 	if m.Health.Command != "" && !m.Demo {
-		line("%s", strings.TrimSpace(helps(m.Health.Command, m.Health.Nodes, m.Health.Runbook)))
+		line("%s", strings.TrimSpace(formatRemedy(m.Health.Command, m.Health.Nodes, m.Health.Runbook)))
 	}
 	line("")
 	if m.SKU == nil {
-		line("%s", nothing(m))
+		line("%s", noSKUMessage(m))
 		line("")
 	} else {
-		t.stock(line, m)
+		t.drawStock(line, m)
 	}
-	t.requests(line)
-	t.audit(line, m.Busy)
+	t.drawRequests(line)
+	t.drawReconciliation(line, m.Busy)
 	line("")
-	for _, s := range m.Busy[:min(len(m.Busy), topSKUs)] {
+	for _, s := range m.Busy[:min(len(m.Busy), topMaxSKUs)] {
 		if m.SKU != nil && s.SKU == m.SKU.SKU {
 			continue // it has the lines above
 		}
-		line("%-30.30s %11s available %9.1f units/s requested", s.SKU, grouped(s.Available), s.Rate)
+		line("%-30.30s %11s available %9.1f units/s requested", s.SKU, formatThousands(s.Available), s.Rate)
 	}
-	fmt.Fprint(t.out, t.code("H")+b.String()+t.code("J"))
+	fmt.Fprint(t.out, t.escapeSequence("H")+b.String()+t.escapeSequence("J"))
 }
 
-// nothing says why there is no SKU to show.
-func nothing(m *api.Moment) string {
+// noSKUMessage says why there is no SKU to show.
+func noSKUMessage(m *api.Moment) string {
 	switch {
 	case m.Uncounted != "":
 		return "Sales figures are unavailable: " + m.Uncounted + "."
@@ -139,21 +139,21 @@ func nothing(m *api.Moment) string {
 	return "No sales at the moment."
 }
 
-// audit adds up what is wrong with the SKUs that sell.
-func (t *top) audit(line func(string, ...any), busy []api.BusySKU) {
-	over, stranded := "–", "–" // nothing is counted
+// drawReconciliation adds up what is wrong with the SKUs that sell.
+func (t *topView) drawReconciliation(line func(string, ...any), busy []api.BusySKU) {
+	oversold, stranded := "–", "–" // nothing is counted
 	if len(busy) > 0 {
 		var sum api.BusySKU
 		for _, s := range busy {
 			sum.Oversold, sum.Stranded = sum.Oversold+s.Oversold, sum.Stranded+s.Stranded
 		}
-		over, stranded = grouped(sum.Oversold), grouped(sum.Stranded)
+		oversold, stranded = formatThousands(sum.Oversold), formatThousands(sum.Stranded)
 	}
-	line("Reconciliation      oversold %s   stranded %s", t.bold(over), t.bold(stranded))
+	line("Reconciliation      oversold %s   stranded %s", t.bold(oversold), t.bold(stranded))
 }
 
-// stock shows the SKU that is watched: sold, held and left have the colors of the console.
-func (t *top) stock(line func(string, ...any), m *api.Moment) {
+// drawStock shows the SKU that is watched: sold, held and left have the colors of the console.
+func (t *topView) drawStock(line func(string, ...any), m *api.Moment) {
 	s := m.SKU
 	line("%s  %s", t.bold(s.SKU), m.State)
 	parts := []struct {
@@ -167,60 +167,60 @@ func (t *top) stock(line func(string, ...any), m *api.Moment) {
 		if s.OnHand > 0 {
 			end = int(sum * topWidth / s.OnHand)
 		}
-		bar += t.code(p.color) + strings.Repeat(p.fill, end-at) + t.code("0m")
+		bar += t.escapeSequence(p.color) + strings.Repeat(p.fill, end-at) + t.escapeSequence("0m")
 		at = end
 	}
 	line("%s", bar)
-	line("%s available of %s on hand   %s reserved   %s committed", t.bold(grouped(s.Available)), grouped(s.OnHand), grouped(s.Reserved), grouped(s.Committed))
+	line("%s available of %s on hand   %s reserved   %s committed", t.bold(formatThousands(s.Available)), formatThousands(s.OnHand), formatThousands(s.Reserved), formatThousands(s.Committed))
 	line("")
 }
 
-// requests shows how much is asked for, and how fast it is answered.
-func (t *top) requests(line func(string, ...any)) {
-	var asked, took []float64
+// drawRequests shows how much is asked for, and how fast it is answered.
+func (t *topView) drawRequests(line func(string, ...any)) {
+	var rates, latencies []float64
 	for i := range t.seconds {
 		s := &t.seconds[i]
-		asked, took = append(asked, float64(s.Reserved+s.SoldOut+s.Refused+s.Failed)), append(took, s.P99)
+		rates, latencies = append(rates, float64(s.Reserved+s.SoldOut+s.Refused+s.Failed)), append(latencies, s.P99)
 	}
-	if len(asked) == 0 {
+	if len(rates) == 0 {
 		return
 	}
-	last := len(asked) - 1
-	if slices.Max(asked) == 0 {
+	last := len(rates) - 1
+	if slices.Max(rates) == 0 {
 		line("Requests, all SKUs  none on the nodes (standalone routers are not included)")
 		return
 	}
-	line("Requests, all SKUs  %s %s/s", chart(asked), t.bold(grouped(int64(asked[last]))))
-	within := "–" // nothing was asked
-	if took[last] > 0 {
-		exact := 100 * time.Microsecond
-		if took[last] >= 1000 {
-			exact = 100 * time.Millisecond
+	line("Requests, all SKUs  %s %s/s", formatSparkline(rates), t.bold(formatThousands(int64(rates[last]))))
+	latency := "–" // nothing was asked
+	if latencies[last] > 0 {
+		precision := 100 * time.Microsecond
+		if latencies[last] >= 1000 {
+			precision = 100 * time.Millisecond
 		}
-		within = time.Duration(took[last] * float64(time.Millisecond)).Round(exact).String()
+		latency = time.Duration(latencies[last] * float64(time.Millisecond)).Round(precision).String()
 	}
-	line("p99 latency         %s %s", chart(took), t.bold(within))
+	line("p99 latency         %s %s", formatSparkline(latencies), t.bold(latency))
 }
 
-func (t *top) bold(s string) string { return t.code("1m") + s + t.code("0m") }
+func (t *topView) bold(s string) string { return t.escapeSequence("1m") + s + t.escapeSequence("0m") }
 
-// code is a control sequence for a terminal; "" if there is none.
-func (t *top) code(sequence string) string {
-	if !t.terminal {
+// escapeSequence is a control sequence for a terminal; "" if there is none.
+func (t *topView) escapeSequence(sequence string) string {
+	if !t.isTerminal {
 		return ""
 	}
 	return "\x1b[" + sequence
 }
 
-// chart draws values as high as they are, the last topChart of them.
-func chart(values []float64) string {
+// formatSparkline draws values as high as they are, the last topChartSeconds of them.
+func formatSparkline(values []float64) string {
 	const blocks = "▁▂▃▄▅▆▇█"
 	highest := 0.0
 	for _, v := range values {
 		highest = max(highest, v)
 	}
 	steps := []rune(blocks)
-	text := strings.Repeat(" ", max(0, topChart-len(values)))
+	text := strings.Repeat(" ", max(0, topChartSeconds-len(values)))
 	for _, v := range values {
 		if v == 0 {
 			text += " "
@@ -231,8 +231,8 @@ func chart(values []float64) string {
 	return text
 }
 
-// grouped writes a number with commas.
-func grouped(n int64) string {
+// formatThousands writes a number with commas.
+func formatThousands(n int64) string {
 	text := fmt.Sprint(n)
 	for at := len(text) - 3; at > 0 && text[at-1] != '-'; at -= 3 {
 		text = text[:at] + "," + text[at:]

@@ -30,7 +30,7 @@ func TestTop(t *testing.T) {
 	}))
 	defer node.Close()
 	var out strings.Builder
-	if err := (&top{out: &out}).run(t.Context(), admin.New(node.URL, node.Client()), "shoes"); err != nil {
+	if err := (&topView{out: &out}).run(t.Context(), admin.New(node.URL, node.Client()), "shoes"); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
@@ -43,7 +43,7 @@ func TestTop(t *testing.T) {
 	}
 	m.SKU, m.Busy, m.Seconds, m.Uncounted = nil, nil, nil, "shard 1 has no leader"
 	out.Reset()
-	(&top{out: &out, seconds: []api.Second{{At: 1}}}).show(&m)
+	(&topView{out: &out, seconds: []api.Second{{At: 1}}}).show(&m)
 	for _, want := range []string{"figures are unavailable: shard 1 has no leader.", "oversold –   stranded –", "standalone routers"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing in\n%s", want, out.String())
@@ -52,7 +52,7 @@ func TestTop(t *testing.T) {
 	if strings.Contains(out.String(), "\x1b") {
 		t.Errorf("codes for a terminal: %q", out.String())
 	}
-	if err := (&top{out: &out}).run(t.Context(), admin.New(node.URL, node.Client()), "other"); err == nil {
+	if err := (&topView{out: &out}).run(t.Context(), admin.New(node.URL, node.Client()), "other"); err == nil {
 		t.Error("a node that has no console")
 	}
 }

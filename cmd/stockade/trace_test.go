@@ -20,32 +20,32 @@ import (
 	"stockade/router/api"
 )
 
-// told is a span as a receiver got it.
-type told struct {
+// receivedSpan is a span as a receiver got it.
+type receivedSpan struct {
 	*tracepb.Span
 	node string // that sent it
 }
 
-// TestTraceOfAReservation reserves all units for a buyer whose home must pull them from the anchor, at a node
+// TestReservationTrace reserves all units for a buyer whose home must pull them from the anchor, at a node
 // that leads no shard: once without and once with the sampled bit. A receiver must get all steps of the
 // second from the nodes that took them, and nothing of the first.
-func TestTraceOfAReservation(t *testing.T) {
-	got := make(chan told, 1000)
+func TestReservationTrace(t *testing.T) {
+	got := make(chan receivedSpan, 1000)
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var data tracepb.TracesData
 		body, err := io.ReadAll(r.Body)
 		if err != nil || proto.Unmarshal(body, &data) != nil || r.URL.Path != "/v1/traces" {
 			t.Errorf("%s got %d bytes that are no spans: %v", r.URL, len(body), err)
 		}
-		for _, of := range data.ResourceSpans {
-			for _, s := range of.ScopeSpans[0].Spans {
-				got <- told{s, of.Resource.Attributes[1].Value.GetStringValue()}
+		for _, resource := range data.ResourceSpans {
+			for _, s := range resource.ScopeSpans[0].Spans {
+				got <- receivedSpan{s, resource.Resource.Attributes[1].Value.GetStringValue()}
 			}
 		}
 	}))
 	defer receiver.Close()
-	dev := startArgs(t, clitest.OnFreePorts("dev", "--in-use", "2", "--otlp", receiver.URL, "--seed", "a=100,b=100")...)
-	router := idleNode(t, dev.addrs.Ops)
+	dev := startCLI(t, clitest.OnFreePorts("dev", "--in-use", "2", "--otlp", receiver.URL, "--seed", "a=100,b=100")...)
+	router := findNonLeaderNode(t, dev.addrs.Ops)
 
 	// He is the first whose unit is not held at the anchor.
 	var b api.SKU
@@ -69,13 +69,13 @@ func TestTraceOfAReservation(t *testing.T) {
 	dev.stop(t, exitOK) // sends what has ended
 
 	close(got)
-	spans := make(map[string]told)
+	spans := make(map[string]receivedSpan)
 	for s := range got {
 		spans[string(s.SpanId)] = s
 	}
-	ways := make(map[string]bool)
+	paths := make(map[string]bool)
 	for _, s := range spans {
-		ways[wayTo(spans, s)] = true
+		paths[spanPath(spans, s)] = true
 		if hex.EncodeToString(s.TraceId) != trace || s.EndTimeUnixNano < s.StartTimeUnixNano {
 			t.Errorf("a span is of another trace, or ends before it starts: %v", s)
 		}
@@ -94,21 +94,21 @@ func TestTraceOfAReservation(t *testing.T) {
 		"POST /v1/reservations/propose/wait/pull/propose/apply", "POST /v1/reservations/propose/wait/pull/propose/commit",
 		"POST /v1/reservations/propose/wait/pull/propose/queue",
 	}
-	if have := slices.Sorted(maps.Keys(ways)); !slices.Equal(have, want) {
+	if have := slices.Sorted(maps.Keys(paths)); !slices.Equal(have, want) {
 		t.Errorf("the steps are\n%s\nwant\n%s", strings.Join(have, "\n"), strings.Join(want, "\n"))
 	}
 }
 
-// wayTo names a span after all that it is a step of.
-func wayTo(spans map[string]told, s told) string {
+// spanPath names a span after all that it is a step of.
+func spanPath(spans map[string]receivedSpan, s receivedSpan) string {
 	if parent, ok := spans[string(s.ParentSpanId)]; ok {
-		return wayTo(spans, parent) + "/" + s.Name
+		return spanPath(spans, parent) + "/" + s.Name
 	}
 	return s.Name
 }
 
-// idleNode finds a node that leads no shard: dev has more nodes than shards.
-func idleNode(t *testing.T, ops string) api.Node {
+// findNonLeaderNode finds a node that leads no shard: dev has more nodes than shards.
+func findNonLeaderNode(t *testing.T, ops string) api.Node {
 	t.Helper()
 	var cluster api.Cluster
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, ops, "/v1/cluster", "", nil).Decode(t, &cluster)

@@ -15,8 +15,8 @@ import (
 // destructiveAnnotation marks the commands and flags that are never suggested for a typo.
 const destructiveAnnotation = "stockade_destructive"
 
-// destructive marks a command that deletes data, stops sales or cannot be undone, and returns the command.
-func destructive(cmd *cobra.Command) *cobra.Command {
+// markDestructive marks a command that deletes data, stops sales or cannot be undone, and returns the command.
+func markDestructive(cmd *cobra.Command) *cobra.Command {
 	if cmd.Annotations == nil {
 		cmd.Annotations = make(map[string]string)
 	}
@@ -24,16 +24,16 @@ func destructive(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// destructiveFlags marks flags that make a command destructive, skip a confirmation or turn off a protection.
+// markFlagsDestructive marks flags that make a command destructive, skip a confirmation or turn off a protection.
 // It ignores names that the command has no flag for.
-func destructiveFlags(cmd *cobra.Command, names ...string) {
+func markFlagsDestructive(cmd *cobra.Command, names ...string) {
 	for _, name := range names {
 		_ = cmd.Flags().SetAnnotation(name, destructiveAnnotation, []string{"true"}) // fails only for a missing flag
 	}
 }
 
-// candidate is a command or flag that a misspelled word may refer to.
-type candidate struct {
+// suggestionCandidate is a command or flag that a misspelled word may refer to.
+type suggestionCandidate struct {
 	display     string // the name as a message shows it
 	destructive bool
 }
@@ -41,7 +41,7 @@ type candidate struct {
 // didYouMean returns a suggestion to append to an error message. The keys of candidates are the words that typed is
 // compared with. It returns "" if no word is close, or if one of the closest is destructive: the next best match
 // would not be what the user meant.
-func didYouMean(typed string, candidates map[string]candidate) string {
+func didYouMean(typed string, candidates map[string]suggestionCandidate) string {
 	var names []string
 	for _, word := range suggest.Closest(typed, slices.Sorted(maps.Keys(candidates))) {
 		c := candidates[word]
@@ -58,14 +58,14 @@ func didYouMean(typed string, candidates map[string]candidate) string {
 	return ": did you mean " + strings.Join(names, " or ") + "?"
 }
 
-// unknownCommand returns the error message for a subcommand that does not exist.
-func unknownCommand(parent *cobra.Command, typed string) string {
-	candidates := make(map[string]candidate)
+// unknownCommandMessage returns the error message for a subcommand that does not exist.
+func unknownCommandMessage(parent *cobra.Command, typed string) string {
+	candidates := make(map[string]suggestionCandidate)
 	for _, sub := range parent.Commands() {
 		if sub.Hidden {
 			continue
 		}
-		c := candidate{fmt.Sprintf("%q", sub.Name()), sub.Annotations[destructiveAnnotation] != ""}
+		c := suggestionCandidate{fmt.Sprintf("%q", sub.Name()), sub.Annotations[destructiveAnnotation] != ""}
 		if _, isSynonym := candidates[sub.Name()]; !isSynonym {
 			candidates[sub.Name()] = c
 		}
@@ -78,10 +78,10 @@ func unknownCommand(parent *cobra.Command, typed string) string {
 
 // suggestFlag returns a suggestion to append to the error message for an unknown flag, or "".
 func suggestFlag(cmd *cobra.Command, typed string) string {
-	candidates := make(map[string]candidate)
+	candidates := make(map[string]suggestionCandidate)
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if !f.Hidden {
-			candidates[f.Name] = candidate{"--" + f.Name, f.Annotations[destructiveAnnotation] != nil}
+			candidates[f.Name] = suggestionCandidate{"--" + f.Name, f.Annotations[destructiveAnnotation] != nil}
 		}
 	})
 	return didYouMean(typed, candidates)

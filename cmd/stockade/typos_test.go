@@ -25,7 +25,7 @@ func expectNoRequests(t *testing.T) {
 // suggestionFor runs an invalid command line and returns what the error suggests, or "".
 func suggestionFor(t *testing.T, args string) string {
 	t.Helper()
-	r := runArgs(t, strings.Fields(args)...)
+	r := runCLI(t, strings.Fields(args)...)
 	r.Expect(t, exitUsage, "unknown ")
 	_, suggestion, _ := strings.Cut(strings.ToLower(r.Stderr), "did you mean ")
 	suggestion, _, _ = strings.Cut(suggestion, "?")
@@ -65,10 +65,10 @@ func TestOnlyCloseMatchesAreSuggested(t *testing.T) {
 
 func TestArgumentHints(t *testing.T) {
 	expectNoRequests(t)
-	runArgs(t, "sku", "put", "mug", "5").Expect(t, exitUsage, "pass --on-hand 5")
-	runArgs(t, "sku", "adjust", "mug", "-3").Expect(t, exitUsage, "pass --delta -3")
+	runCLI(t, "sku", "put", "mug", "5").Expect(t, exitUsage, "pass --on-hand 5")
+	runCLI(t, "sku", "adjust", "mug", "-3").Expect(t, exitUsage, "pass --delta -3")
 	for _, topic := range []string{"", "sku", "sku get", "sku get mug", "backup file", "help"} {
-		runArgs(t, strings.Fields("help "+topic)...).Expect(t, exitOK)
+		runCLI(t, strings.Fields("help "+topic)...).Expect(t, exitOK)
 	}
 }
 
@@ -135,7 +135,7 @@ func TestDestructiveCommandsAreMarked(t *testing.T) {
 }
 
 func TestExplainSuggestsOnlyCloseCodes(t *testing.T) {
-	r := runArgs(t, "explain", "xyzzy")
+	r := runCLI(t, "explain", "xyzzy")
 	if r.Expect(t, exitError, "stockade explain"); strings.Contains(r.Stderr, "did you mean") {
 		t.Error(r.Stderr)
 	}
@@ -153,7 +153,7 @@ func TestMakeIsCreate(t *testing.T) {
 	})
 	for _, name := range []string{"create", "make"} {
 		dir := filepath.Join(t.TempDir(), "certs")
-		r := runArgs(t, "certs", name, dir, "a=127.0.0.1")
+		r := runCLI(t, "certs", name, dir, "a=127.0.0.1")
 		if r.Expect(t, exitOK); r.Stdout != filepath.Join(dir, "a")+"\n" {
 			t.Errorf("certs %s prints %q", name, r.Stdout)
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 func newUpgradeCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "upgrade",
 		Short: "Finalize an upgrade (irreversible)",
 		Long: `Finalize an upgrade by switching the cluster to the newest format version. All nodes
@@ -31,38 +31,38 @@ hours after the last node started with the new release.
 On a terminal, the command shows what will change and asks for confirmation.`,
 		Args: cobra.NoArgs,
 	})
-	yes := addYesFlag(destructive(cmd))
+	yes := addYesFlag(markDestructive(cmd))
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		look := admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}
-		body, err := fetch(cmd, look)
+		statusRequest := admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}
+		body, err := callAPI(cmd, statusRequest)
 		if err != nil {
 			return err
 		}
 		var c api.Cluster
-		if err := decode(body, &c); err != nil {
+		if err := decodeResponse(body, &c); err != nil {
 			return err
 		}
 		newest := diagnose.NewestFormat(&c)
-		if waits := diagnose.AwaitsFormat(&c); waits != "" {
-			return errors.New("cannot finalize the upgrade: " + waits)
+		if blocker := diagnose.AwaitsFormat(&c); blocker != "" {
+			return errors.New("cannot finalize the upgrade: " + blocker)
 		}
 		if newest > c.Format && !*yes && isTerminal(cmd.InOrStdin()) {
-			asked := cmd.ErrOrStderr()
-			fmt.Fprintf(asked, "The cluster will switch permanently from format version %[2]d to %[1]d. Releases that support only format version %[2]d or older will no longer start.\n"+
+			prompt := cmd.ErrOrStderr()
+			fmt.Fprintf(prompt, "The cluster will switch permanently from format version %[2]d to %[1]d. Releases that support only format version %[2]d or older will no longer start.\n"+
 				"\"stockade version\" shows the format versions that a release supports. To roll back, you would have to restore an earlier backup into a new cluster.\n", newest, c.Format)
-			if !typed(cmd, asked, "upgrade") {
+			if !promptForPhrase(cmd, prompt, "upgrade") {
 				return fmt.Errorf("canceled: the cluster still uses format version %d", c.Format)
 			}
 		}
-		if _, err := fetch(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/cluster/upgrade"}); err != nil {
+		if _, err := callAPI(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/cluster/upgrade"}); err != nil {
 			return err
 		}
-		return ask(cmd, look, showFormat)
+		return fetchAndPrint(cmd, statusRequest, showFormatVersion)
 	}
 	return cmd
 }
 
-// showFormat says what the nodes write now.
-func showFormat(w io.Writer, c *api.Cluster) {
+// showFormatVersion says what the nodes write now.
+func showFormatVersion(w io.Writer, c *api.Cluster) {
 	fmt.Fprintf(w, "The cluster uses format version %d, the newest that its nodes support\n", c.Format)
 }

@@ -15,8 +15,8 @@ import (
 // version and commit are set by a release; other builds have what the go command records of the repository.
 var version, commit string
 
-// versions is what a program says of itself.
-type versions struct {
+// versionInfo is what a program says of itself.
+type versionInfo struct {
 	Version string         `json:"version"` // as nodes tell it in /v1/cluster: the release and the commit, such as 0.1.0+37099e1c2abd
 	Commit  string         `json:"commit,omitempty"`
 	Oldest  format.Version `json:"oldest_format"` // of the clusters that it can be part of
@@ -25,8 +25,8 @@ type versions struct {
 	System  string         `json:"system"`
 }
 
-func ownVersions() versions {
-	v := versions{Version: version, Commit: commit, Oldest: format.First, Newest: format.Newest, Go: runtime.Version(), System: runtime.GOOS + "/" + runtime.GOARCH}
+func readVersionInfo() versionInfo {
+	v := versionInfo{Version: version, Commit: commit, Oldest: format.First, Newest: format.Newest, Go: runtime.Version(), System: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		info = new(debug.BuildInfo)
@@ -48,7 +48,7 @@ func ownVersions() versions {
 	return v
 }
 
-func buildVersion() string { return ownVersions().Version }
+func buildVersion() string { return readVersionInfo().Version }
 
 func newVersionCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -56,7 +56,7 @@ func newVersionCommand() *cobra.Command {
 		Short:   "Print the version and the supported format versions",
 		GroupID: "help",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return output(cmd, ownVersions(), func(w io.Writer, v versions) {
+			return printDocument(cmd, readVersionInfo(), func(w io.Writer, v versionInfo) {
 				fmt.Fprintf(w, "stockade %s %s %s, formats %d to %d\n", v.Version, v.Go, v.System, v.Oldest, v.Newest)
 			})
 		},

@@ -24,24 +24,24 @@ import (
 )
 
 const (
-	// opsTimeout is longer than the longest deadline that the API takes, so that
+	// requestTimeout is longer than the longest deadline that the API takes, so that
 	// the server's answer comes first.
-	opsTimeout = 35 * time.Second
+	requestTimeout = 35 * time.Second
 	// dialTimeout leaves time for other ports when a machine is gone.
 	dialTimeout = 5 * time.Second
-	// maxOpsAnswer limits an answer; the largest is a page of 1,000 SKUs with a
+	// maxResponseBytes limits an answer; the largest is a page of 1,000 SKUs with a
 	// few hundred bytes each.
-	maxOpsAnswer = 16 << 20
+	maxResponseBytes = 16 << 20
 )
 
 // Client talks to the administration API. Each request goes to the first of some ports that takes it.
 type Client struct {
-	bases []string
-	http  *http.Client
+	baseURLs []string
+	http     *http.Client
 }
 
 func New(base string, client *http.Client) *Client {
-	return &Client{bases: []string{strings.TrimRight(base, "/")}, http: client}
+	return &Client{baseURLs: []string{strings.TrimRight(base, "/")}, http: client}
 }
 
 // ClientOf makes a client by the settings of a command.
@@ -49,22 +49,22 @@ func ClientOf(s settings.Values) (*Client, error) {
 	client, err := HTTPClientOf(s)
 	all := &Client{http: client}
 	for _, base := range s.OpsURLs() {
-		all.bases = append(all.bases, strings.TrimRight(base, "/"))
+		all.baseURLs = append(all.baseURLs, strings.TrimRight(base, "/"))
 	}
 	return all, err
 }
 
 // Each returns a client for each of the ports.
 func (c *Client) Each() []*Client {
-	each := make([]*Client, len(c.bases))
-	for i, base := range c.bases {
+	each := make([]*Client, len(c.baseURLs))
+	for i, base := range c.baseURLs {
 		each[i] = New(base, c.http)
 	}
 	return each
 }
 
 // String names the ports.
-func (c *Client) String() string { return strings.Join(c.bases, ", ") }
+func (c *Client) String() string { return strings.Join(c.baseURLs, ", ") }
 
 // HTTPClientOf makes a client for requests without a deadline of their own, by the settings of a command. They
 // have its token.
@@ -78,27 +78,27 @@ func HTTPClientOf(s settings.Values) (*http.Client, error) {
 	transport.DialContext = (&net.Dialer{Timeout: dialTimeout}).DialContext
 	token, err := s.Token()
 	if err != nil || token == "" {
-		return &http.Client{Transport: transport, CheckRedirect: keepMethod}, err
+		return &http.Client{Transport: transport, CheckRedirect: rejectMethodChange}, err
 	}
-	return &http.Client{Transport: &bearer{transport, "Bearer " + token}, CheckRedirect: keepMethod}, nil
+	return &http.Client{Transport: &bearerTransport{transport, "Bearer " + token}, CheckRedirect: rejectMethodChange}, nil
 }
 
-// keepMethod follows no redirect that turns a change into a GET, whose answer would count for it.
-func keepMethod(next *http.Request, via []*http.Request) error {
+// rejectMethodChange follows no redirect that turns a change into a GET, whose answer would count for it.
+func rejectMethodChange(next *http.Request, via []*http.Request) error {
 	if next.Method != via[0].Method {
 		return fmt.Errorf("the server redirects to %s, which would turn this write into a GET: use that address in --ops-url", next.URL.Host)
 	}
 	return nil
 }
 
-// bearer adds the header Authorization to requests.
-type bearer struct {
+// bearerTransport adds the header Authorization to requests.
+type bearerTransport struct {
 	http.RoundTripper
 	authorization string
 }
 
 // RoundTrip implements http.RoundTripper.
-func (b *bearer) RoundTrip(r *http.Request) (*http.Response, error) {
+func (b *bearerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set("Authorization", b.authorization)
 	return b.RoundTripper.RoundTrip(r)
@@ -116,21 +116,21 @@ type Request struct {
 // Do sends a request and returns the answer's body, or a *problem as the error. It may take as long as a
 // body that comes from an io.Reader.
 func (c *Client) Do(ctx context.Context, r Request) ([]byte, error) {
-	if _, long := r.Body.(io.Reader); !long {
+	if _, isUpload := r.Body.(io.Reader); !isUpload {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, opsTimeout)
+		ctx, cancel = context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 	}
-	answer, err := c.Stream(ctx, r)
+	response, err := c.Stream(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = answer.Close() }()
-	body, err := io.ReadAll(io.LimitReader(answer, maxOpsAnswer))
+	defer func() { _ = response.Close() }()
+	body, err := io.ReadAll(io.LimitReader(response, maxResponseBytes))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the response from %s: %w", c, err)
 	}
-	if _, empty := answer.(noContent); empty {
+	if _, empty := response.(noContentBody); empty {
 		return nil, nil
 	}
 	return body, checkDocument(r.Path, body)
@@ -139,18 +139,18 @@ func (c *Client) Do(ctx context.Context, r Request) ([]byte, error) {
 // Stream sends a request and returns its answer while that comes, however long it takes. The caller
 // closes it.
 func (c *Client) Stream(ctx context.Context, r Request) (io.ReadCloser, error) {
-	var silent error // ports that can't be reached
-	for _, base := range c.responsiveFirst(ctx) {
-		answer, err := c.send(ctx, base, r)
+	var dialErrs error // ports that can't be reached
+	for _, base := range c.orderByResponsiveness(ctx) {
+		response, err := c.send(ctx, base, r)
 		if !Unreached(err) {
-			return answer, err
+			return response, err
 		}
-		if silent != nil {
-			err = fmt.Errorf("%w; %w", silent, err) // in one line
+		if dialErrs != nil {
+			err = fmt.Errorf("%w; %w", dialErrs, err) // in one line
 		}
-		silent = err
+		dialErrs = err
 	}
-	return nil, silent
+	return nil, dialErrs
 }
 
 // send sends a request to one port. A *net.OpError of a dial says that it was not sent.
@@ -161,22 +161,22 @@ func (c *Client) send(ctx context.Context, base string, r Request) (io.ReadClose
 	if err != nil {
 		return nil, fmt.Errorf("cannot create the request: %w", err)
 	}
-	answer, err := c.http.Do(req)
+	response, err := c.http.Do(req)
 	if Unreached(err) && connected.Load() { // net/http dials again if a reused connection breaks after it sent the request.
 		return nil, fmt.Errorf("the outcome is unknown, because the connection to the admin API at %s broke", base)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach the admin API at %s (%s): %w", base, cmp.Or(WrongSetting(err), "check that the node is running and that --ops-url is correct"), err)
 	}
-	if answer.StatusCode == http.StatusNoContent {
-		return noContent{answer.Body}, nil
+	if response.StatusCode == http.StatusNoContent {
+		return noContentBody{response.Body}, nil
 	}
-	if answer.StatusCode/100 == 2 {
-		return checkStream(base, r.Path, answer)
+	if response.StatusCode/100 == 2 {
+		return checkStream(base, r.Path, response)
 	}
-	defer func() { _ = answer.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(answer.Body, maxOpsAnswer))
-	return nil, cmp.Or(err, ProblemError(answer.Status, body))
+	defer func() { _ = response.Body.Close() }()
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
+	return nil, cmp.Or(err, ProblemError(response.Status, body))
 }
 
 // WrongSetting says which setting keeps a request from reaching a port; "": none is known to.
@@ -243,16 +243,16 @@ func (p *Problem) Error() string { return p.Line(strings.NewReplacer(), FieldOfA
 
 // Line describes the problem in one line: each field error, else the detail,
 // which is a whole sentence.
-func (p *Problem) Line(words *strings.Replacer, name func(api.FieldError) string) string {
-	var faults []string
+func (p *Problem) Line(replacer *strings.Replacer, fieldName func(api.FieldError) string) string {
+	var details []string
 	for _, e := range p.Errors {
 		if e.Detail != p.Detail { // refusals repeat it with a field
-			faults = append(faults, strings.TrimSpace(name(e)+" "+words.Replace(e.Detail)))
+			details = append(details, strings.TrimSpace(fieldName(e)+" "+replacer.Replace(e.Detail)))
 		}
 	}
-	text := strings.Join(faults, "; ")
+	text := strings.Join(details, "; ")
 	if text == "" {
-		text = words.Replace(p.Detail)
+		text = replacer.Replace(p.Detail)
 	}
 	if p.Code == "invalid-request" { // there is no more to explain
 		return text

@@ -7,15 +7,15 @@ import (
 	"testing"
 )
 
-// TestRedirectedChange: a redirect makes a PATCH a GET, whose 200 must not count as the change.
-func TestRedirectedChange(t *testing.T) {
+// TestRedirectCannotTurnWriteIntoGet: a redirect makes a PATCH a GET, whose 200 must not count as the change.
+func TestRedirectCannotTurnWriteIntoGet(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {
 			http.Redirect(w, r, "/elsewhere", http.StatusMovedPermanently)
 		}
 	}))
 	defer s.Close()
-	c := Client{bases: []string{s.URL}, http: &http.Client{CheckRedirect: keepMethod}}
+	c := Client{baseURLs: []string{s.URL}, http: &http.Client{CheckRedirect: rejectMethodChange}}
 	if _, err := c.Do(t.Context(), Request{Method: http.MethodPatch, Path: "/v1/skus/a"}); err == nil || !strings.Contains(err.Error(), "redirects to") {
 		t.Errorf("%v", err)
 	}

@@ -14,22 +14,22 @@ const (
 	probeTimeDivisor = 5
 )
 
-// responsiveFirst returns the base URLs in the order in which to try them. Leading ports that do not respond to a
+// orderByResponsiveness returns the base URLs in the order in which to try them. Leading ports that do not respond to a
 // probe in time go last. The probe precedes the request, because many commands are not safe to send twice.
-func (c *Client) responsiveFirst(ctx context.Context) []string {
-	if len(c.bases) < 2 {
-		return c.bases
+func (c *Client) orderByResponsiveness(ctx context.Context) []string {
+	if len(c.baseURLs) < 2 {
+		return c.baseURLs
 	}
-	for i, base := range c.bases {
-		if c.responds(ctx, base) {
-			return slices.Concat(c.bases[i:], c.bases[:i])
+	for i, base := range c.baseURLs {
+		if c.respondsToProbe(ctx, base) {
+			return slices.Concat(c.baseURLs[i:], c.baseURLs[:i])
 		}
 	}
-	return c.bases
+	return c.baseURLs
 }
 
-// responds reports whether a port responds to a probe in time, with any status.
-func (c *Client) responds(ctx context.Context, base string) bool {
+// respondsToProbe reports whether a port responds to a probe in time, with any status.
+func (c *Client) respondsToProbe(ctx context.Context, base string) bool {
 	limit := maxProbeTime
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(deadline)/probeTimeDivisor)

@@ -34,7 +34,7 @@ func (p *fakePorts) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestFrozenPortIsSkipped(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		ports := &fakePorts{body: `{"sku":"a"}`}
-		c := Client{bases: []string{"http://frozen", "http://healthy"}, http: &http.Client{Transport: ports}}
+		c := Client{baseURLs: []string{"http://frozen", "http://healthy"}, http: &http.Client{Transport: ports}}
 		_, err := c.Do(t.Context(), Request{Method: http.MethodPost, Path: "/v1/skus/a/pause"})
 		if want := []string{"healthy"}; err != nil || !slices.Equal(ports.writes, want) {
 			t.Errorf("got error %v and writes to %v, want no error and writes to %v", err, ports.writes, want)
@@ -84,7 +84,7 @@ func TestWriteIsNotSentToSecondPort(t *testing.T) {
 	}))
 	defer healthy.Close()
 
-	c := Client{bases: []string{dying.URL, healthy.URL}, http: dying.Client()}
+	c := Client{baseURLs: []string{dying.URL, healthy.URL}, http: dying.Client()}
 	_, err := c.Do(t.Context(), Request{Method: http.MethodPost, Path: "/v1/bulk", Header: map[string]string{"Idempotency-Key": "k"}})
 	if err == nil || writes.Load() != 1 {
 		t.Errorf("got error %v after %d writes, want an error after one write", err, writes.Load())

@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-var errForeign = errors.New("the outcome is unknown, because the response does not come from Stockade " +
+var errForeignResponse = errors.New("the outcome is unknown, because the response does not come from Stockade " +
 	"(check that --ops-url is the admin port)")
 
-// noContent marks the body of a response with status 204, which is the only response that may be empty.
-type noContent struct{ io.ReadCloser }
+// noContentBody marks the body of a response with status 204, which is the only response that may be empty.
+type noContentBody struct{ io.ReadCloser }
 
 // checkDocument returns an error if a successful response of the API is not a JSON object, such as the login page of
 // a proxy. Paths outside the API, such as /metrics, have other formats.
@@ -23,7 +23,7 @@ func checkDocument(path string, body []byte) error {
 	if !strings.HasPrefix(path, "/v1/") || bytes.HasPrefix(body, []byte("{")) && json.Valid(body) {
 		return nil
 	}
-	return fmt.Errorf("%w: %.200q", errForeign, body)
+	return fmt.Errorf("%w: %.200q", errForeignResponse, body)
 }
 
 // checkStream returns the body of a successful response. It returns an error instead if the API should have sent the
@@ -32,7 +32,7 @@ func checkStream(base, path string, response *http.Response) (io.ReadCloser, err
 	isHTML := strings.HasPrefix(response.Header.Get("Content-Type"), "text/html")
 	if strings.HasPrefix(path, "/v1/") && (isHTML || response.ContentLength == 0) {
 		_ = response.Body.Close()
-		return nil, fmt.Errorf("%s: %w", base, errForeign)
+		return nil, fmt.Errorf("%s: %w", base, errForeignResponse)
 	}
 	return response.Body, nil
 }

@@ -20,48 +20,48 @@ type demo struct {
 
 // A wave is the sale of one SKU.
 const (
-	waveUnits = 24_000
-	waveRamp  = 12 * time.Second // until all buyers are there
-	waveRate  = 260              // reservations a second then
-	waveOver  = 12 * time.Second // how long buyers still come when it is sold out
-	waveRest  = 8 * time.Second  // before the next one
-	waveEvery = 20 * time.Millisecond
-	demoTTL   = 10 // seconds
-	// sideRate is how many a second buy something else meanwhile.
-	sideRate = 6
+	saleUnits         = 24_000
+	saleRampUp        = 12 * time.Second // until all buyers are there
+	salePeakRate      = 260              // reservations a second then
+	soldOutDuration   = 12 * time.Second // how long buyers still come when it is sold out
+	pauseBetweenSales = 8 * time.Second  // before the next one
+	buyerTickInterval = 20 * time.Millisecond
+	demoTTLSeconds    = 10 // seconds
+	// backgroundRate is how many a second buy something else meanwhile.
+	backgroundRate = 6
 )
 
-// demoGoods are what is sold, in turn; demoSide sells slowly all the time.
+// flashSaleSKUs are what is sold, in turn; backgroundSKUs sells slowly all the time.
 var (
-	demoGoods = []string{"aurora-sneaker", "midnight-vinyl", "ember-hoodie", "orbit-lamp"}
-	demoSide  = []string{"canvas-tote", "enamel-mug"}
+	flashSaleSKUs  = []string{"aurora-sneaker", "midnight-vinyl", "ember-hoodie", "orbit-lamp"}
+	backgroundSKUs = []string{"canvas-tote", "enamel-mug"}
 )
 
 // run sells until ctx ends.
 func (d *demo) run(ctx context.Context) {
-	for _, sku := range demoSide {
-		d.stock(ctx, sku, 2*waveUnits)
-		go d.wave(ctx, func(time.Duration) float64 { return sideRate / float64(len(demoSide)) }, sku)
+	for _, sku := range backgroundSKUs {
+		d.ensureSKU(ctx, sku, 2*saleUnits)
+		go d.generateBuyers(ctx, func(time.Duration) float64 { return backgroundRate / float64(len(backgroundSKUs)) }, sku)
 	}
 	for round := 0; ctx.Err() == nil; round++ {
-		sku := demoGoods[round%len(demoGoods)]
-		if again := round / len(demoGoods); again > 0 {
-			sku = fmt.Sprintf("%s-%d", sku, again+1)
+		sku := flashSaleSKUs[round%len(flashSaleSKUs)]
+		if cycle := round / len(flashSaleSKUs); cycle > 0 {
+			sku = fmt.Sprintf("%s-%d", sku, cycle+1)
 		}
-		d.stock(ctx, sku, waveUnits)
+		d.ensureSKU(ctx, sku, saleUnits)
 		sale, end := context.WithCancel(ctx)
-		go d.untilSoldOut(sale, sku, end)
-		d.wave(sale, func(t time.Duration) float64 { return waveRate * min(1, .1+t.Seconds()/waveRamp.Seconds()) }, sku)
+		go d.endWhenSoldOut(sale, sku, end)
+		d.generateBuyers(sale, func(t time.Duration) float64 { return salePeakRate * min(1, .1+t.Seconds()/saleRampUp.Seconds()) }, sku)
 		end()
-		sleep.For(ctx, waveRest)
+		sleep.For(ctx, pauseBetweenSales)
 	}
 }
 
-// untilSoldOut calls end when a SKU has been sold out for a while.
-func (d *demo) untilSoldOut(ctx context.Context, sku string, end func()) {
+// endWhenSoldOut calls end when a SKU has been sold out for a while.
+func (d *demo) endWhenSoldOut(ctx context.Context, sku string, end func()) {
 	for ctx.Err() == nil {
 		if a, err := d.client.Availability(ctx, sku); err == nil && a.SoldOut && !a.MayReturn {
-			sleep.For(ctx, waveOver)
+			sleep.For(ctx, soldOutDuration)
 			end()
 			return
 		}
@@ -69,16 +69,16 @@ func (d *demo) untilSoldOut(ctx context.Context, sku string, end func()) {
 	}
 }
 
-// wave sends buyers at a rate that depends on the time since it began, until ctx ends.
-func (d *demo) wave(ctx context.Context, rate func(time.Duration) float64, sku string) {
-	tick := time.NewTicker(waveEvery)
+// generateBuyers sends buyers at a rate that depends on the time since it began, until ctx ends.
+func (d *demo) generateBuyers(ctx context.Context, rate func(time.Duration) float64, sku string) {
+	tick := time.NewTicker(buyerTickInterval)
 	defer tick.Stop()
 	began, due := time.Now(), 0.0
 	for {
 		select {
 		case now := <-tick.C:
-			for due += rate(now.Sub(began)) * waveEvery.Seconds(); due >= 1; due-- {
-				go d.buy(ctx, sku)
+			for due += rate(now.Sub(began)) * buyerTickInterval.Seconds(); due >= 1; due-- {
+				go d.simulateBuyer(ctx, sku)
 			}
 		case <-ctx.Done():
 			return
@@ -86,27 +86,27 @@ func (d *demo) wave(ctx context.Context, rate func(time.Duration) float64, sku s
 	}
 }
 
-// stock brings a SKU in, if it is not there.
-func (d *demo) stock(ctx context.Context, sku string, units int64) {
-	if err := d.cluster.create(ctx, sku, units); err != nil && ctx.Err() == nil {
+// ensureSKU brings a SKU in, if it is not there.
+func (d *demo) ensureSKU(ctx context.Context, sku string, units int64) {
+	if err := d.cluster.createSKU(ctx, sku, units); err != nil && ctx.Err() == nil {
 		d.cluster.Log.Warn("failed to create demo SKU", "sku", sku, "error", err)
 	}
 }
 
-// buy is one buyer: reserves, thinks, and mostly pays.
-func (d *demo) buy(ctx context.Context, sku string) {
-	held, err := d.client.Reserve(ctx, client.NewKey(), api.ReserveRequest{
-		SKU: sku, Quantity: []int64{1, 1, 1, 1, 2, 2, 4}[rand.N(7)], TTLSeconds: demoTTL, BuyerID: fmt.Sprintf("buyer-%d", rand.N(1_000_000)),
+// simulateBuyer is one buyer: reserves, thinks, and mostly pays.
+func (d *demo) simulateBuyer(ctx context.Context, sku string) {
+	reservation, err := d.client.Reserve(ctx, client.NewKey(), api.ReserveRequest{
+		SKU: sku, Quantity: []int64{1, 1, 1, 1, 2, 2, 4}[rand.N(7)], TTLSeconds: demoTTLSeconds, BuyerID: fmt.Sprintf("buyer-%d", rand.N(1_000_000)),
 	})
 	if err != nil {
 		return // sold out
 	}
 	sleep.For(ctx, time.Second+rand.N(5*time.Second))
-	switch mood := rand.N(100); {
-	case mood < 84:
-		_, _ = d.client.Confirm(ctx, held.ID) // what fails expires
-	case mood < 92:
-		_, _ = d.client.Cancel(ctx, held.ID)
+	switch percentile := rand.N(100); {
+	case percentile < 84:
+		_, _ = d.client.Confirm(ctx, reservation.ID) // what fails expires
+	case percentile < 92:
+		_, _ = d.client.Cancel(ctx, reservation.ID)
 	}
 }
 
@@ -114,7 +114,7 @@ func (d *demo) buy(ctx context.Context, sku string) {
 func (c *cluster) startDemo(ctx context.Context) error {
 	var nodes []string
 	for i := range c.nodes {
-		nodes = append(nodes, local(c.nodes[i].running.Addresses.HTTP))
+		nodes = append(nodes, dialableAddr(c.nodes[i].service.Addresses.HTTP))
 	}
 	shop, err := client.New(client.Config{Nodes: nodes})
 	if err != nil {

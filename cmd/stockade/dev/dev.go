@@ -29,25 +29,25 @@ import (
 const (
 	// portStep is the distance between the ports of the nodes: 8400, 8410, 8420.
 	portStep = 10
-	// seedPause is the time between attempts to create a SKU while a shard
+	// createRetryInterval is the time between attempts to create a SKU while a shard
 	// elects its leader.
-	seedPause = 100 * time.Millisecond
+	createRetryInterval = 100 * time.Millisecond
 )
 
 // cluster is a cluster in one process.
 type cluster struct {
 	*server.Process
-	settings settings.Values
-	dir      *dataDir
-	nodes    []node
-	initial  []clusterconfig.Peer
-	admin    *admin.Client // of the first node
+	settings     settings.Values
+	dir          *dataDir
+	nodes        []node
+	initialPeers []clusterconfig.Peer
+	admin        *admin.Client // of the first node
 }
 
 // node is one of its nodes.
 type node struct {
 	settings settings.Values // as for stockade node
-	running  *server.Service // nil: it was killed
+	service  *server.Service // nil: it was killed
 }
 
 // Run runs a cluster until ctx ends. It writes to out what to try, and to log what happens.
@@ -59,11 +59,11 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 	}
 	defer dir.close()
 	var advice string
-	if inImage {
-		s, advice = forImage(s)
+	if inContainerImage {
+		s, advice = adaptToContainer(s)
 	}
 	if !s.Given("peer") {
-		if s, err = besideHTTP(s); err != nil {
+		if s, err = withDefaultPeerPort(s); err != nil {
 			return err
 		}
 	}
@@ -77,7 +77,7 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 		c.Log.Warn("removed temporary directories left by killed runs", "directories", removed)
 	}
 	return c.Run(ctx, c.start, func(starting context.Context) error {
-		if err := c.seed(starting); err != nil {
+		if err := c.createSeedSKUs(starting); err != nil {
 			return err
 		}
 		if s.Yes("demo") {
@@ -85,12 +85,12 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 				return err
 			}
 		}
-		return c.banner(out, version, advice)
+		return c.printBanner(out, version, advice)
 	})
 }
 
-// besideHTTP has the peer port two above that of HTTP, as the defaults have it, but always on loopback.
-func besideHTTP(s settings.Values) (settings.Values, error) {
+// withDefaultPeerPort has the peer port two above that of HTTP, as the defaults have it, but always on loopback.
+func withDefaultPeerPort(s settings.Values) (settings.Values, error) {
 	host, port, err := net.SplitHostPort(s.Text("http"))
 	if err != nil {
 		return s, fmt.Errorf("invalid --http: %w", err)
@@ -111,35 +111,35 @@ func (c *cluster) start(ctx context.Context) error {
 		return err
 	}
 	for i := range count {
-		s, err := c.settingsOf(i)
+		s, err := c.nodeSettings(i)
 		if err != nil {
 			return err
 		}
 		c.nodes = append(c.nodes, node{settings: s})
-		if err = c.open(ctx, i); err != nil && i > 0 {
+		if err = c.openNode(ctx, i); err != nil && i > 0 {
 			err = fmt.Errorf("node %s (each additional node listens %d ports higher): %w", nodeID(i), portStep, err)
 		}
 		if err != nil {
 			return err
 		}
-		at := c.nodes[i].running.Addresses
-		c.initial = append(c.initial, clusterconfig.Peer{ID: shardrpc.NodeID(nodeID(i)), Addr: at.Peer})
+		addrs := c.nodes[i].service.Addresses
+		c.initialPeers = append(c.initialPeers, clusterconfig.Peer{ID: shardrpc.NodeID(nodeID(i)), Addr: addrs.Peer})
 		// If it is killed and started again, it has the same ports.
-		c.nodes[i].settings = s.With("http", at.HTTP).With("ops", at.Ops).With("peer", at.Peer)
+		c.nodes[i].settings = s.With("http", addrs.HTTP).With("ops", addrs.Ops).With("peer", addrs.Peer)
 	}
 	if err := c.startNodes(ctx); err != nil {
 		return err
 	}
-	c.admin = admin.New("http://"+local(c.nodes[0].running.Addresses.Ops), http.DefaultClient)
+	c.admin = admin.New("http://"+dialableAddr(c.nodes[0].service.Addresses.Ops), http.DefaultClient)
 	for i := range c.nodes[1:] {
-		c.nodes[i+1].running.Meet(c.nodes[0].running.Addresses.Gossip)
+		c.nodes[i+1].service.Meet(c.nodes[0].service.Addresses.Gossip)
 	}
 	return nil
 }
 
-// settingsOf are the settings of node i as stockade node would have them. Each port that is not 0 is
+// nodeSettings are the settings of node i as stockade node would have them. Each port that is not 0 is
 // above that of the node before.
-func (c *cluster) settingsOf(i int) (settings.Values, error) {
+func (c *cluster) nodeSettings(i int) (settings.Values, error) {
 	s := c.settings.For(settings.ForNode).With("id", nodeID(i)).With("data-dir", c.nodeDir(i))
 	for _, port := range []string{"http", "ops", "peer", "gossip"} {
 		if s.Text(port) == "" {
@@ -154,16 +154,16 @@ func (c *cluster) settingsOf(i int) (settings.Values, error) {
 	return s, nil
 }
 
-// open opens the ports of node i.
-func (c *cluster) open(ctx context.Context, i int) error {
+// openNode opens the ports of node i.
+func (c *cluster) openNode(ctx context.Context, i int) error {
 	s, err := c.OpenNode(ctx, c.nodes[i].settings)
 	if err != nil {
 		return err
 	}
 	if c.settings.Yes("demo") {
-		s.Demo = c.playground(i)
+		s.Demo = c.nodeControlHandler(i)
 	}
-	c.nodes[i].running = s
+	c.nodes[i].service = s
 	return nil
 }
 
@@ -174,7 +174,7 @@ func (c *cluster) startNodes(ctx context.Context) error {
 	var all sync.WaitGroup
 	for i := range c.nodes {
 		all.Go(func() {
-			if errs[i] = c.nodes[i].running.StartNode(ctx, c.initial...); errs[i] != nil {
+			if errs[i] = c.nodes[i].service.StartNode(ctx, c.initialPeers...); errs[i] != nil {
 				cancel() // the others need not wait for this one
 			}
 		})
@@ -210,10 +210,10 @@ func (c *cluster) nodeCount() (int, error) {
 	return cmp.Or(found, wanted), nil
 }
 
-// seed creates the SKUs that do not exist yet, through the API.
-func (c *cluster) seed(ctx context.Context) error {
+// createSeedSKUs creates the SKUs that do not exist yet, through the API.
+func (c *cluster) createSeedSKUs(ctx context.Context) error {
 	for _, s := range c.settings.Seeds("seed") {
-		err := c.create(ctx, string(s.SKU), int64(s.Units))
+		err := c.createSKU(ctx, string(s.SKU), int64(s.Units))
 		if p, ok := errors.AsType[*admin.Problem](err); ok && p.Status == http.StatusUnauthorized {
 			c.Log.Warn("skipped --seed because the cluster requires authentication; create the SKUs with stockade sku put and an API token")
 			return nil
@@ -225,9 +225,9 @@ func (c *cluster) seed(ctx context.Context) error {
 	return nil
 }
 
-// create creates a SKU, and retries until that is answered. That it exists is fine: an earlier
+// createSKU creates a SKU, and retries until that is answered. That it exists is fine: an earlier
 // start created it.
-func (c *cluster) create(ctx context.Context, sku string, units int64) error {
+func (c *cluster) createSKU(ctx context.Context, sku string, units int64) error {
 	put := admin.Request{
 		Method: http.MethodPut, Path: "/v1/skus/" + sku,
 		Header: map[string]string{"If-None-Match": "*", "Idempotency-Key": client.NewKey()},
@@ -235,29 +235,29 @@ func (c *cluster) create(ctx context.Context, sku string, units int64) error {
 	}
 	for {
 		_, err := c.admin.Do(ctx, put)
-		refused, ok := errors.AsType[*admin.Problem](err)
+		problem, ok := errors.AsType[*admin.Problem](err)
 		switch {
 		case !ok:
 			return err
-		case refused.Status == http.StatusPreconditionFailed || refused.Code == "sku-exists":
+		case problem.Status == http.StatusPreconditionFailed || problem.Code == "sku-exists":
 			return nil
-		case !refused.Retryable:
+		case !problem.Retryable:
 			return err
 		}
-		if !sleep.For(ctx, seedPause) {
+		if !sleep.For(ctx, createRetryInterval) {
 			return ctx.Err()
 		}
 	}
 }
 
-// banner prints the addresses and commands to paste.
-func (c *cluster) banner(w io.Writer, version, advice string) error {
+// printBanner prints the addresses and commands to paste.
+func (c *cluster) printBanner(w io.Writer, version, advice string) error {
 	found, _, err := clusterconfig.Inspect(c.nodeDir(0))
 	if err != nil {
 		return err
 	}
-	first := c.nodes[0].running.Addresses
-	first.HTTP, first.Ops = local(first.HTTP), local(first.Ops)
+	first := c.nodes[0].service.Addresses
+	first.HTTP, first.Ops = dialableAddr(first.HTTP), dialableAddr(first.Ops)
 	where := c.dir.path
 	if c.dir.temporary {
 		where += " (deleted on exit)"
@@ -287,20 +287,20 @@ these commands into %s:
 
 %s%s%s
 Press Ctrl-C to stop.
-`, version, count(len(c.nodes), "node"), count(found.Cluster.Used(), "active shard"), where, first.Ops, first.HTTP, first.Ops, demo, shell, create, curlLines(first.HTTP, sku), advice)
+`, version, formatCount(len(c.nodes), "node"), formatCount(found.Cluster.Used(), "active shard"), where, first.Ops, first.HTTP, first.Ops, demo, shell, create, exampleCurlCommands(first.HTTP, sku), advice)
 	return err
 }
 
-// count is a number of things.
-func count(n int, thing string) string {
+// formatCount is a number of things.
+func formatCount(n int, noun string) string {
 	if n != 1 {
-		thing += "s"
+		noun += "s"
 	}
-	return strconv.Itoa(n) + " " + thing
+	return strconv.Itoa(n) + " " + noun
 }
 
-// curlLines are three commands that work when pasted one after the other.
-func curlLines(addr, sku string) string {
+// exampleCurlCommands are three commands that work when pasted one after the other.
+func exampleCurlCommands(addr, sku string) string {
 	return fmt.Sprintf(`  id=$(curl -sS http://%[1]s/v1/reservations -H 'Content-Type: application/json' -H "Idempotency-Key: $(date +%%s)" -d '{"sku":"%[2]s","quantity":1}' | sed -n 's/.*"id":"\([^"]*\)".*/\1/p')
   curl -sS -X POST "http://%[1]s/v1/reservations/$id/confirm"
   curl -sS http://%[1]s/v1/skus/%[2]s/availability

@@ -22,16 +22,16 @@ import (
 // stop counting before it is unlocked: Windows renames and removes no open file.
 
 const (
-	dirPrefix = "stockade-dev-"
-	markName  = "stockade-dev-temporary"
-	markText  = "stockade dev removes this directory.\n"
+	dirPrefix      = "stockade-dev-"
+	markerFileName = "stockade-dev-temporary"
+	markerText     = "stockade dev removes this directory.\n"
 )
 
 // dataDir is the data directory of a dev.
 type dataDir struct {
 	path      string
 	temporary bool
-	mark      *os.File // holds the lock; nil for --data-dir
+	marker    *os.File // holds the lock; nil for --data-dir
 }
 
 // openDataDir takes the named directory, or makes a temporary one if named is
@@ -44,33 +44,33 @@ func openDataDir(named string) (*dataDir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a temporary data directory: %w", err)
 	}
-	mark, err := os.OpenFile(filepath.Join(path, markName), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	marker, err := os.OpenFile(filepath.Join(path, markerFileName), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err == nil {
-		err = lockFile(mark)
+		err = lockFile(marker)
 	}
 	if err == nil {
-		_, err = mark.WriteString(markText)
+		_, err = marker.WriteString(markerText)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("cannot mark the data directory as temporary: %w", err), remove(path, mark))
+		return nil, errors.Join(fmt.Errorf("cannot mark the data directory as temporary: %w", err), removeTempDir(path, marker))
 	}
-	return &dataDir{path: path, temporary: true, mark: mark}, nil
+	return &dataDir{path: path, temporary: true, marker: marker}, nil
 }
 
 // makePermanent removes the marker from a directory given by --data-dir, unless
 // a running dev holds its lock.
 func makePermanent(path string) error {
-	mark, err := os.OpenFile(filepath.Join(path, markName), os.O_RDWR, 0)
+	marker, err := os.OpenFile(filepath.Join(path, markerFileName), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("cannot check whether %s (--data-dir) is temporary: %w", path, err)
 	}
-	if lockFile(mark) != nil {
-		return errors.Join(fmt.Errorf("%s (--data-dir) is the temporary directory of another running stockade dev: stop that process or choose a different directory", path), mark.Close())
+	if lockFile(marker) != nil {
+		return errors.Join(fmt.Errorf("%s (--data-dir) is the temporary directory of another running stockade dev: stop that process or choose a different directory", path), marker.Close())
 	}
-	if err := errors.Join(mark.Truncate(0), mark.Close(), os.Remove(mark.Name())); err != nil {
+	if err := errors.Join(marker.Truncate(0), marker.Close(), os.Remove(marker.Name())); err != nil {
 		return fmt.Errorf("cannot make %s (--data-dir) permanent: %w", path, err)
 	}
 	return nil
@@ -79,19 +79,19 @@ func makePermanent(path string) error {
 // close unlocks the directory, and removes it if it is temporary.
 func (d *dataDir) close() {
 	if d.temporary {
-		_ = remove(d.path, d.mark) // the next dev removes what is left
+		_ = removeTempDir(d.path, d.marker) // the next dev removes what is left
 	}
 }
 
-// remove removes a temporary directory, at last its marker, which this process has locked.
-func remove(path string, mark *os.File) error {
+// removeTempDir removes a temporary directory, at last its marker, which this process has locked.
+func removeTempDir(path string, marker *os.File) error {
 	entries, err := os.ReadDir(path)
 	for _, e := range entries {
-		if e.Name() != markName {
+		if e.Name() != markerFileName {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(path, e.Name())))
 		}
 	}
-	if err = errors.Join(err, mark.Close()); err != nil {
+	if err = errors.Join(err, marker.Close()); err != nil {
 		return err
 	}
 	return os.RemoveAll(path)
@@ -114,19 +114,19 @@ func removeLeftover(path string) bool {
 	if err != nil || !info.IsDir() || platform.OfAnother(info) {
 		return false
 	}
-	name := filepath.Join(path, markName)
+	name := filepath.Join(path, markerFileName)
 	if info, err = os.Lstat(name); err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
 		return false
 	}
-	mark, err := os.OpenFile(name, os.O_RDWR, 0)
+	marker, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		return false
 	}
-	if lockFile(mark) != nil {
-		_ = mark.Close()
+	if lockFile(marker) != nil {
+		_ = marker.Close()
 		return false
 	}
-	return remove(path, mark) == nil
+	return removeTempDir(path, marker) == nil
 }
 
 // lockFile locks a file for the life of this process, or until it is closed.

@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// die frees the lock and leaves the files, as a killed process does.
-func (d *dataDir) die(t *testing.T) {
+// simulateKill frees the lock and leaves the files, as a killed process does.
+func (d *dataDir) simulateKill(t *testing.T) {
 	t.Helper()
-	if err := d.mark.Close(); err != nil {
+	if err := d.marker.Close(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -25,13 +25,13 @@ func openDir(t *testing.T, named string) *dataDir {
 	return d
 }
 
-// isThere reports whether a directory and the file that files puts into it are there.
-func isThere(path string) bool {
+// hasNodeFile reports whether a directory and the file that files puts into it are there.
+func hasNodeFile(path string) bool {
 	_, err := os.Stat(filepath.Join(path, "n1", "node.json"))
 	return err == nil
 }
 
-func fill(t *testing.T, path string) string {
+func writeNodeFile(t *testing.T, path string) string {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Join(path, "n1"), 0o700); err != nil {
 		t.Fatal(err)
@@ -48,15 +48,15 @@ func TestLeftoversAreRemoved(t *testing.T) {
 	tmp := t.TempDir()
 	t.Setenv("TMPDIR", tmp)
 	dead := openDir(t, "")
-	fill(t, dead.path)
-	dead.die(t)
+	writeNodeFile(t, dead.path)
+	dead.simulateKill(t)
 
 	inUse := openDir(t, "")
 	named := filepath.Join(tmp, dirPrefix+"named") // named by a user, with dev's prefix
 	adopted := openDir(t, "")
-	adopted.die(t)
+	adopted.simulateKill(t)
 	linked := openDir(t, "")
-	linked.die(t)
+	linked.simulateKill(t)
 	elsewhere := filepath.Join(tmp, "elsewhere")
 	if err := os.Rename(linked.path, elsewhere); err != nil {
 		t.Fatal(err)
@@ -66,17 +66,17 @@ func TestLeftoversAreRemoved(t *testing.T) {
 	}
 	keptPaths := []string{inUse.path, openDir(t, named).path, openDir(t, adopted.path).path, elsewhere}
 	for _, path := range keptPaths {
-		fill(t, path)
+		writeNodeFile(t, path)
 	}
 
 	if removed := removeLeftovers(); !slices.Equal(removed, []string{dead.path}) {
 		t.Errorf("removed %v, want %s", removed, dead.path)
 	}
-	if isThere(dead.path) {
+	if hasNodeFile(dead.path) {
 		t.Errorf("%s is still there", dead.path)
 	}
 	for _, path := range keptPaths {
-		if !isThere(path) {
+		if !hasNodeFile(path) {
 			t.Errorf("%s is gone", path)
 		}
 	}
@@ -87,7 +87,7 @@ func TestLeftoversAreRemoved(t *testing.T) {
 		t.Errorf("the directory of a running dev was taken")
 	}
 	inUse.close()
-	if isThere(inUse.path) {
+	if hasNodeFile(inUse.path) {
 		t.Errorf("%s is still there after a stop", inUse.path)
 	}
 }

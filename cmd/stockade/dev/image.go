@@ -7,9 +7,9 @@ import (
 	"stockade/cmd/stockade/settings"
 )
 
-// inImage: this is the entry point of deploy/container/Containerfile. Signs of any container would not do, since
+// inContainerImage: this is the entry point of deploy/container/Containerfile. Signs of any container would not do, since
 // developers work in containers that share the network of their machine.
-var inImage = os.Args[0] == "/stockade"
+var inContainerImage = os.Args[0] == "/stockade"
 
 // imageAdvice ends the banner if the ports of the image can't be published.
 const imageAdvice = `
@@ -17,9 +17,9 @@ These addresses are inside the container. To reach them from the host, start the
 container with -p 127.0.0.1:8400-8401:8400-8401 and run dev with --insecure.
 `
 
-// forImage has dev listen on all addresses of its container, since published ports don't lead to loopback. That takes
+// adaptToContainer has dev listen on all addresses of its container, since published ports don't lead to loopback. That takes
 // --insecure as anywhere: nothing in a container can see to whom its ports are published. Addresses that are given stay.
-func forImage(s settings.Values) (_ settings.Values, advice string) {
+func adaptToContainer(s settings.Values) (_ settings.Values, advice string) {
 	switch {
 	case s.Given("http") || s.Given("ops"):
 		return s, ""
@@ -33,8 +33,8 @@ func forImage(s settings.Values) (_ settings.Values, advice string) {
 	return s, ""
 }
 
-// local is where this machine reaches a listener. Few browsers open 0.0.0.0, and a proxy would be asked for it.
-func local(addr string) string {
+// dialableAddr is where this machine reaches a listener. Few browsers open 0.0.0.0, and a proxy would be asked for it.
+func dialableAddr(addr string) string {
 	if host, port, err := net.SplitHostPort(addr); err == nil && net.ParseIP(host).IsUnspecified() {
 		return net.JoinHostPort("127.0.0.1", port)
 	}

@@ -9,8 +9,8 @@ import (
 	"stockade/cmd/stockade/settings"
 )
 
-// TestForImage: only --insecure opens the ports, and never one beside an address that was chosen.
-func TestForImage(t *testing.T) {
+// TestAdaptToContainer: only --insecure opens the ports, and never one beside an address that was chosen.
+func TestAdaptToContainer(t *testing.T) {
 	for _, tc := range []struct{ flags, http, ops, advice string }{
 		{"--insecure", ":8400", ":8401", ""},
 		{"--demo", "127.0.0.1:8400", "127.0.0.1:8401", imageAdvice},
@@ -26,17 +26,17 @@ func TestForImage(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if s, advice := forImage(s); s.Text("http") != tc.http || s.Text("ops") != tc.ops || advice != tc.advice {
+		if s, advice := adaptToContainer(s); s.Text("http") != tc.http || s.Text("ops") != tc.ops || advice != tc.advice {
 			t.Errorf("%s: it listens on %s and %s, and says %q", tc.flags, s.Text("http"), s.Text("ops"), advice)
 		}
 	}
 }
 
-func TestLocal(t *testing.T) {
+func TestDialableAddr(t *testing.T) {
 	for listens, want := range map[string]string{
 		"[::]:8401": "127.0.0.1:8401", "0.0.0.0:8401": "127.0.0.1:8401", "[::1]:8401": "[::1]:8401", "192.0.2.7:8401": "192.0.2.7:8401",
 	} {
-		if got := local(listens); got != want {
+		if got := dialableAddr(listens); got != want {
 			t.Errorf("%s is reached at %s, want %s", listens, got, want)
 		}
 	}

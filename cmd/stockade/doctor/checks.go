@@ -38,17 +38,17 @@ func newFinding(level, action, format string, args ...any) Finding {
 	return Finding{Level: level, Action: action, Message: fmt.Sprintf(format, args...)}
 }
 
-// helped adds what helps to a finding.
-func (f Finding) helped(runbook, command string, on ...string) Finding {
-	f.Runbook, f.Command, f.Nodes = runbook, command, on
+// withRemedy adds what helps to a finding.
+func (f Finding) withRemedy(runbook, command string, nodes ...string) Finding {
+	f.Runbook, f.Command, f.Nodes = runbook, command, nodes
 	return f
 }
 
 // check judges one thing. When neither package findings nor judge finds anything wrong, fine is said, unless it is empty.
 type check struct {
-	name  string
-	fine  string
-	judge func(*examination) []Finding // what only doctor can see; or nil
+	name      string
+	okMessage string
+	run       func(*observations) []Finding // what only doctor can see; or nil
 }
 
 // A new check is a function and a line in one of these lists.
@@ -67,7 +67,7 @@ var (
 		{"invariants", "no invariant violations", checkInvariants},
 		{"clocks", "node clocks are in sync", checkClocks},
 		{"disks", "all disks have enough free space and low write latency", checkDisks},
-		{"files", "open file limits are sufficient", checkFiles},
+		{"files", "open file limits are sufficient", checkOpenFiles},
 		{"certs", "no certificate expires soon", checkCertificates},
 		{"backups", "", checkBackups},
 	}
@@ -80,27 +80,27 @@ var (
 
 // What is well on a machine. What alerts look at too has its limits in package findings.
 const (
-	slowSync  = 10 * time.Millisecond // solid-state disks take less than one
-	fewFiles  = 10_000                // each connection of a client takes one
-	manyFiles = 0.8                   // of those that may be open
+	slowFsyncThreshold = 10 * time.Millisecond // solid-state disks take less than one
+	minOpenFileLimit   = 10_000                // each connection of a client takes one
+	maxOpenFileRatio   = 0.8                   // of those that may be open
 )
 
-// judge runs the checks.
-func (x *examination) judge() (all []Finding) {
-	for _, err := range x.silent {
+// runChecks runs the checks.
+func (o *observations) runChecks() (all []Finding) {
+	for _, err := range o.urlErrs {
 		f := newFinding(LevelProblem, cmp.Or(admin.WrongSetting(err), "Start the node, or correct --ops-url"), "request failed: %v", err)
 		f.Check = "ops-url"
 		all = append(all, f)
 	}
-	told := diagnose.Of(&x.cluster)
-	run := func(checks []check, about string) {
+	reported := diagnose.Of(&o.cluster)
+	run := func(checks []check, suffix string) {
 		for _, c := range checks {
-			found := x.witnessed(told, c.name)
-			if c.judge != nil {
-				found = append(found, c.judge(x)...)
+			found := o.reportedFindings(reported, c.name)
+			if c.run != nil {
+				found = append(found, c.run(o)...)
 			}
-			if len(found) == 0 && c.fine != "" {
-				found = []Finding{newFinding(levelOK, "", "%s%s", c.fine, about)}
+			if len(found) == 0 && c.okMessage != "" {
+				found = []Finding{newFinding(levelOK, "", "%s%s", c.okMessage, suffix)}
 			}
 			for _, f := range found {
 				f.Check = c.name
@@ -108,25 +108,25 @@ func (x *examination) judge() (all []Finding) {
 			}
 		}
 	}
-	if len(x.nodes) > 0 {
+	if len(o.nodes) > 0 {
 		run(clusterChecks, "")
 	}
-	switch answered := x.answered(); answered {
+	switch responding := o.countResponding(); responding {
 	case 0:
 		run([]check{{name: "invariants"}}, "")
-	case len(x.nodes):
+	case len(o.nodes):
 		run(nodeChecks, "")
 	default:
-		run(nodeChecks, fmt.Sprintf(" (%d of %d nodes responded)", answered, len(x.nodes)))
+		run(nodeChecks, fmt.Sprintf(" (%d of %d nodes responded)", responding, len(o.nodes)))
 	}
 	run(machineChecks, "")
 	return all
 }
 
-// witnessed gives what the cluster says of itself in one check, with what came instead of the answers of the nodes that
+// reportedFindings gives what the cluster says of itself in one check, with what came instead of the answers of the nodes that
 // it is about. That one does not answer is a problem, even while others stand in for it.
-func (x *examination) witnessed(told []api.Trouble, check string) (found []Finding) {
-	for _, t := range told {
+func (o *observations) reportedFindings(reported []api.Trouble, check string) (found []Finding) {
+	for _, t := range reported {
 		if t.Check != check {
 			continue
 		}
@@ -137,19 +137,19 @@ func (x *examination) witnessed(told []api.Trouble, check string) (found []Findi
 		case t.Note:
 			f.Level = levelOK
 		}
-		for i := range x.nodes {
-			if n := &x.nodes[i]; n.err != nil && !n.Alive && slices.Contains(t.Nodes, n.ID) {
-				f.Level, f.Message = LevelProblem, fmt.Sprintf("%s (%s: %v)", f.Message, n.ID, n.err)
+		for i := range o.nodes {
+			if n := &o.nodes[i]; n.adminPortErr != nil && !n.Alive && slices.Contains(t.Nodes, n.ID) {
+				f.Level, f.Message = LevelProblem, fmt.Sprintf("%s (%s: %v)", f.Message, n.ID, n.adminPortErr)
 			}
 		}
-		found = append(found, f.helped(t.Runbook, t.Command, t.Nodes...))
+		found = append(found, f.withRemedy(t.Runbook, t.Command, t.Nodes...))
 	}
 	return found
 }
 
-func (x *examination) answered() (nodes int) {
-	for i := range x.nodes {
-		if x.nodes[i].err == nil {
+func (o *observations) countResponding() (nodes int) {
+	for i := range o.nodes {
+		if o.nodes[i].adminPortErr == nil {
 			nodes++
 		}
 	}
@@ -157,71 +157,71 @@ func (x *examination) answered() (nodes int) {
 }
 
 // checkNodes looks for nodes and pairs of them that don't reach each other. The cluster says itself who is down.
-func checkNodes(x *examination) (found []Finding) {
-	const cut = "StockadeCutOff"
-	for i := range x.nodes {
-		n := &x.nodes[i]
-		missed := x.missing(n.ID)
+func checkNodes(o *observations) (found []Finding) {
+	const runbook = "StockadeCutOff"
+	for i := range o.nodes {
+		n := &o.nodes[i]
+		unreachableFrom := o.nodesThatCannotReach(n.ID)
 		switch {
-		case n.starting():
+		case n.isStarting():
 			found = append(found, newFinding(levelWarning, "Check again shortly. If the node is still starting, its latest log messages show what it is waiting for",
-				"node %s is starting", n.ID).helped("StockadeDown", "journalctl -u stockade@node -n 100", n.ID))
-		case n.err != nil && !n.Alive:
-		case n.err != nil && len(missed) > 0:
+				"node %s is starting", n.ID).withRemedy("StockadeDown", "journalctl -u stockade@node -n 100", n.ID))
+		case n.adminPortErr != nil && !n.Alive:
+		case n.adminPortErr != nil && len(unreachableFrom) > 0:
 			found = append(found, newFinding(LevelProblem, "Fix the network between these machines. The node does not need a restart",
-				"node %s is running but is unreachable from %s and from this machine (%v)", n.ID, strings.Join(missed, ", "), n.err).helped(cut, "stockade doctor", n.ID))
-		case n.err != nil:
+				"node %s is running but is unreachable from %s and from this machine (%v)", n.ID, strings.Join(unreachableFrom, ", "), n.adminPortErr).withRemedy(runbook, "stockade doctor", n.ID))
+		case n.adminPortErr != nil:
 			found = append(found, newFinding(levelWarning, "Run doctor from a machine that can reach the admin port, or change the node's --ops or --ops-advertise",
-				"node %s is running, but its admin port is unreachable from this machine (%v)", n.ID, n.err).helped(cut, "stockade doctor", n.ID))
-		case len(missed) > 0:
+				"node %s is running, but its admin port is unreachable from this machine (%v)", n.ID, n.adminPortErr).withRemedy(runbook, "stockade doctor", n.ID))
+		case len(unreachableFrom) > 0:
 			found = append(found, newFinding(LevelProblem, "Allow connections to the peer port between these machines",
-				"node %s is running, but its peer port %s is unreachable from %s", n.ID, n.Peer, strings.Join(missed, ", ")).helped(cut, "stockade doctor", missed...))
-		case n.selling != nil:
+				"node %s is running, but its peer port %s is unreachable from %s", n.ID, n.Peer, strings.Join(unreachableFrom, ", ")).withRemedy(runbook, "stockade doctor", unreachableFrom...))
+		case n.dataPortErr != nil:
 			found = append(found, newFinding(levelWarning, "Make sure that your API clients can connect to the data port",
-				"the data port of node %s is unreachable from this machine (%v)", n.ID, n.selling))
+				"the data port of node %s is unreachable from this machine (%v)", n.ID, n.dataPortErr))
 		}
 	}
 	return found
 }
 
-// starting reports whether the node answers that it is not ready for questions.
-func (n *nodeAnswers) starting() bool {
+// isStarting reports whether the node answers that it is not ready for questions.
+func (n *nodeReport) isStarting() bool {
 	var p *admin.Problem
-	return errors.As(n.err, &p) && p.Code == problems.NotReady
+	return errors.As(n.adminPortErr, &p) && p.Code == problems.NotReady
 }
 
-// missing lists the nodes that answer and don't reach a node.
-func (x *examination) missing(id string) (by []string) {
-	for i := range x.nodes {
-		for _, n := range x.nodes[i].cluster.Nodes {
+// nodesThatCannotReach lists the nodes that answer and don't reach a node.
+func (o *observations) nodesThatCannotReach(id string) (nodes []string) {
+	for i := range o.nodes {
+		for _, n := range o.nodes[i].cluster.Nodes {
 			if n.ID == id && !n.Alive {
-				by = append(by, x.nodes[i].ID)
+				nodes = append(nodes, o.nodes[i].ID)
 			}
 		}
 	}
-	return by
+	return nodes
 }
 
 // checkShards says how many nodes may fail, unless a shard or a node is missing already, and who has more than its part
 // of the work.
-func checkShards(x *examination) []Finding {
-	if diagnose.Outage(&x.cluster) != nil {
+func checkShards(o *observations) []Finding {
+	if diagnose.Outage(&o.cluster) != nil {
 		return nil
 	}
-	return append(checkLeaders(x),
-		newFinding(levelOK, "", "every shard has a leader; node failures that can be tolerated: %d", x.cluster.FailureTolerance))
+	return append(checkLeaderBalance(o),
+		newFinding(levelOK, "", "every shard has a leader; node failures that can be tolerated: %d", o.cluster.FailureTolerance))
 }
 
-func checkLeaders(x *examination) []Finding {
+func checkLeaderBalance(o *observations) []Finding {
 	leads := make(map[string]int)
-	for _, s := range x.cluster.Shards {
+	for _, s := range o.cluster.Shards {
 		if !s.Idle {
 			leads[*s.Leader]++
 		}
 	}
 	var words []string
 	least, most := math.MaxInt, 0
-	for _, n := range x.cluster.Nodes {
+	for _, n := range o.cluster.Nodes {
 		if n.Alive && n.State != "drained" {
 			least, most = min(least, leads[n.ID]), max(most, leads[n.ID])
 			words = append(words, fmt.Sprintf("%s leads %d", n.ID, leads[n.ID]))
@@ -231,20 +231,20 @@ func checkLeaders(x *examination) []Finding {
 		return nil
 	}
 	return []Finding{newFinding(levelWarning, "This reduces throughput under high load. Transfer the leadership of some shards to other nodes. Restarting a node also moves leadership away from it",
-		"shard leadership is unbalanced: %s", strings.Join(words, ", ")).helped("", "stockade cluster handoff SHARD")}
+		"shard leadership is unbalanced: %s", strings.Join(words, ", ")).withRemedy("", "stockade cluster handoff SHARD")}
 }
 
 // checkReplicas looks for replicas that are not ready for another reason than that they lag, which package findings
 // reports.
-func checkReplicas(x *examination) (found []Finding) {
-	for _, s := range x.cluster.Shards {
+func checkReplicas(o *observations) (found []Finding) {
+	for _, s := range o.cluster.Shards {
 		for _, r := range s.Replicas {
-			missing, since := x.notReady(r.Node, s.Shard)
+			missing, since := o.replicaNotReadyReason(r.Node, s.Shard)
 			if missing == "" || s.Leader == nil || diagnose.Lag(s.CommitIndex, r.AppliedIndex) > diagnose.FarBehind {
 				continue
 			}
 			f := newFinding(levelWarning, "If this persists, check the node's log, disk and network",
-				"the replica of shard %d on node %s is not ready: %s", s.Shard, r.Node, missing).helped("StockadeFollowerBehind", "journalctl -u stockade@node -n 100", r.Node)
+				"the replica of shard %d on node %s is not ready: %s", s.Shard, r.Node, missing).withRemedy("StockadeFollowerBehind", "journalctl -u stockade@node -n 100", r.Node)
 			f.Since = since
 			found = append(found, f)
 		}
@@ -252,11 +252,11 @@ func checkReplicas(x *examination) (found []Finding) {
 	return found
 }
 
-// notReady is what a node says that its replica of a shard lacks; "" for nothing.
-func (x *examination) notReady(node string, shard int) (missing string, since api.Time) {
-	for i := range x.nodes {
-		for _, s := range x.nodes[i].ready.Shards {
-			if x.nodes[i].ID == node && s.Shard == shard {
+// replicaNotReadyReason is what a node says that its replica of a shard lacks; "" for nothing.
+func (o *observations) replicaNotReadyReason(node string, shard int) (missing string, since api.Time) {
+	for i := range o.nodes {
+		for _, s := range o.nodes[i].readiness.Shards {
+			if o.nodes[i].ID == node && s.Shard == shard {
 				return s.Missing, s.Since
 			}
 		}
@@ -265,37 +265,37 @@ func (x *examination) notReady(node string, shard int) (missing string, since ap
 }
 
 // checkInvariants looks for what must not happen, and ended no node.
-func checkInvariants(x *examination) (found []Finding) {
-	for i := range x.nodes {
-		n := &x.nodes[i]
+func checkInvariants(o *observations) (found []Finding) {
+	for i := range o.nodes {
+		n := &o.nodes[i]
 		if n.Fault == nil && n.metrics.sum("stockade_invariant_violations_total") > 0 {
 			found = append(found, newFinding(LevelProblem, "Preserve the data directories and logs, and follow the runbook",
-				"node %s detected an invariant violation", n.ID).helped("StockadeInvariantViolated", "journalctl -u stockade@node", n.ID))
+				"node %s detected an invariant violation", n.ID).withRemedy("StockadeInvariantViolated", "journalctl -u stockade@node", n.ID))
 		} else if n.metrics.sum("stockade_shard_false_refusals_total") > 0 {
 			found = append(found, newFinding(levelWarning, "No request was rejected as a result. Report this as a bug",
-				"since it started, node %s has read stock totals across shards that were missing units", n.ID).helped("StockadeInvariantViolated", "stockade support", n.ID))
+				"since it started, node %s has read stock totals across shards that were missing units", n.ID).withRemedy("StockadeInvariantViolated", "stockade support", n.ID))
 		}
 	}
 	return found
 }
 
 // checkClocks names the two nodes whose clocks differ most.
-func checkClocks(x *examination) []Finding {
+func checkClocks(o *observations) []Finding {
 	offset := diagnose.MostOffset.Seconds()
 	var ahead, behind string
-	for i := range x.nodes {
-		for _, s := range x.nodes[i].metrics["stockade_peer_clock_offset_seconds"].GetMetric() {
+	for i := range o.nodes {
+		for _, s := range o.nodes[i].metrics["stockade_peer_clock_offset_seconds"].GetMetric() {
 			peer := ""
 			for _, label := range s.GetLabel() {
 				if label.GetName() == "peer" {
 					peer = label.GetValue()
 				}
 			}
-			switch by := s.GetGauge().GetValue(); {
-			case by > offset:
-				offset, ahead, behind = by, peer, x.nodes[i].ID
-			case -by > offset:
-				offset, ahead, behind = -by, x.nodes[i].ID, peer
+			switch skew := s.GetGauge().GetValue(); {
+			case skew > offset:
+				offset, ahead, behind = skew, peer, o.nodes[i].ID
+			case -skew > offset:
+				offset, ahead, behind = -skew, o.nodes[i].ID, peer
 			}
 		}
 	}
@@ -303,14 +303,14 @@ func checkClocks(x *examination) []Finding {
 		return nil
 	}
 	return []Finding{newFinding(levelWarning, "Sale windows and reservation expiry depend on these clocks. Check time synchronization on both nodes",
-		"the clock on node %s is %.1f s ahead of the clock on node %s", ahead, offset, behind).helped("StockadeClockSkew", "timedatectl", ahead, behind)}
+		"the clock on node %s is %.1f s ahead of the clock on node %s", ahead, offset, behind).withRemedy("StockadeClockSkew", "timedatectl", ahead, behind)}
 }
 
 // checkDisks looks at what the nodes say of their disks.
-func checkDisks(x *examination) (found []Finding) {
-	for i := range x.nodes {
-		n := &x.nodes[i]
-		found = append(found, checkRoom("node "+n.ID, n.metrics.sum("stockade_data_free_bytes"), n.metrics.sum("stockade_data_size_bytes"), n.ID)...)
+func checkDisks(o *observations) (found []Finding) {
+	for i := range o.nodes {
+		n := &o.nodes[i]
+		found = append(found, checkFreeSpace("node "+n.ID, n.metrics.sum("stockade_data_free_bytes"), n.metrics.sum("stockade_data_size_bytes"), n.ID)...)
 		for _, s := range n.metrics["stockade_log_write_seconds"].GetMetric() {
 			all := s.GetHistogram().GetSampleCount()
 			slow := all
@@ -321,39 +321,39 @@ func checkDisks(x *examination) (found []Finding) {
 			}
 			if slow > 10+all/100 { // a few may be slow while a node starts
 				found = append(found, newFinding(levelWarning, "Every sale waits for these writes. Check whether another process is writing to the same disk",
-					"%d of %d write-ahead log writes on node %s took longer than %v s since the node started", slow, all, n.ID, diagnose.SlowWrite).helped("StockadeSlowSync", "iostat -x 1", n.ID))
+					"%d of %d write-ahead log writes on node %s took longer than %v s since the node started", slow, all, n.ID, diagnose.SlowWrite).withRemedy("StockadeSlowSync", "iostat -x 1", n.ID))
 			}
 		}
 	}
 	return found
 }
 
-// checkRoom judges how much of a disk is left.
-func checkRoom(where string, left, size float64, on ...string) []Finding {
-	if left < diagnose.LeastFree*size {
+// checkFreeSpace judges how much of a disk is left.
+func checkFreeSpace(where string, free, size float64, nodes ...string) []Finding {
+	if free < diagnose.LeastFree*size {
 		return []Finding{newFinding(levelWarning, "A node exits when its disk is full. Free up space, but do not delete anything in the data directory",
-			"the disk for %s is almost full: %s of %s free", where, gigabytes(left), gigabytes(size)).helped("StockadeDiskFilling", "df -h", on...)}
+			"the disk for %s is almost full: %s of %s free", where, formatGigabytes(free), formatGigabytes(size)).withRemedy("StockadeDiskFilling", "df -h", nodes...)}
 	}
 	return nil
 }
 
-// checkFiles looks at the limit of open files of each node.
-func checkFiles(x *examination) (found []Finding) {
-	for i := range x.nodes {
-		m := x.nodes[i].metrics
-		open, most := m.sum("process_open_fds"), m.sum("process_max_fds")
-		if most > 0 && (most < fewFiles || open > manyFiles*most) {
+// checkOpenFiles looks at the limit of open files of each node.
+func checkOpenFiles(o *observations) (found []Finding) {
+	for i := range o.nodes {
+		m := o.nodes[i].metrics
+		open, limit := m.sum("process_open_fds"), m.sum("process_max_fds")
+		if limit > 0 && (limit < minOpenFileLimit || open > maxOpenFileRatio*limit) {
 			found = append(found, newFinding(levelWarning, "Each connection uses one file descriptor. Raise the limit to 65536 (ulimit -n, or LimitNOFILE in the systemd unit) and restart the node",
-				"node %s has %.0f open files, and its limit is %.0f", x.nodes[i].ID, open, most).helped("", "systemctl edit stockade@node", x.nodes[i].ID))
+				"node %s has %.0f open files, and its limit is %.0f", o.nodes[i].ID, open, limit).withRemedy("", "systemctl edit stockade@node", o.nodes[i].ID))
 		}
 	}
 	return found
 }
 
 // checkCertificates looks for those that end soon, and for ports that need none.
-func checkCertificates(x *examination) (found []Finding) {
-	for i := range x.nodes {
-		n := &x.nodes[i]
+func checkCertificates(o *observations) (found []Finding) {
+	for i := range o.nodes {
+		n := &o.nodes[i]
 		end := n.metrics.sum("stockade_certificate_end_timestamp_seconds")
 		if at := time.Unix(int64(end), 0); end > 0 && time.Until(at) < diagnose.CertsLeft {
 			level := levelWarning
@@ -361,9 +361,9 @@ func checkCertificates(x *examination) (found []Finding) {
 				level = LevelProblem
 			}
 			found = append(found, newFinding(level, "Create new certificates on the machine that has the CA key, and copy them to the nodes and routers",
-				"a certificate used by node %s is valid only until %s UTC; TLS connections fail after that time", n.ID, at.UTC().Format(time.DateTime)).helped("StockadeCertificateEnds", "stockade certs create /etc/stockade/certs"))
+				"a certificate used by node %s is valid only until %s UTC; TLS connections fail after that time", n.ID, at.UTC().Format(time.DateTime)).withRemedy("StockadeCertificateEnds", "stockade certs create /etc/stockade/certs"))
 		}
-		if n.ready.AcceptsPlain {
+		if n.readiness.AcceptsPlain {
 			found = append(found, newFinding(levelWarning, "Once all nodes, routers and clients use TLS, restart the node without --accept-plain",
 				"node %s also accepts connections without TLS", n.ID))
 		}
@@ -372,25 +372,25 @@ func checkCertificates(x *examination) (found []Finding) {
 }
 
 // checkBackups tells how old the last backup is. Each node knows of those that it gave.
-func checkBackups(x *examination) []Finding {
+func checkBackups(o *observations) []Finding {
 	var last float64
-	up := math.Inf(1) // since when
-	for i := range x.nodes {
-		if m := x.nodes[i].metrics; m != nil {
-			last, up = max(last, m.sum("stockade_backup_timestamp_seconds")), min(up, m.sum("process_start_time_seconds"))
+	earliestStart := math.Inf(1) // since when
+	for i := range o.nodes {
+		if m := o.nodes[i].metrics; m != nil {
+			last, earliestStart = max(last, m.sum("stockade_backup_timestamp_seconds")), min(earliestStart, m.sum("process_start_time_seconds"))
 		}
 	}
 	message := "the last backup was taken %v ago"
 	if last == 0 {
-		last, message = up, "no backup has been taken; the cluster has been running for %v"
+		last, message = earliestStart, "no backup has been taken; the cluster has been running for %v"
 	}
 	age := time.Since(time.Unix(int64(last), 0))
 	f := newFinding(levelOK, "", message, age.Round(time.Minute))
 	if age > diagnose.OldBackup {
 		f.Level, f.Action = levelWarning, "If all disks fail, every sale since the last backup is lost. Take a backup now, and add --every to repeat it on a schedule"
-		f = f.helped("StockadeBackupOld", "stockade backup --to /var/backups/stockade.backup")
+		f = f.withRemedy("StockadeBackupOld", "stockade backup --to /var/backups/stockade.backup")
 	}
 	return []Finding{f}
 }
 
-func gigabytes(bytes float64) string { return fmt.Sprintf("%.1f GB", bytes/1e9) }
+func formatGigabytes(bytes float64) string { return fmt.Sprintf("%.1f GB", bytes/1e9) }

@@ -20,8 +20,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// wellCluster is what GET /v1/cluster tells of three nodes that are well.
-const wellCluster = `{"cluster_id": "c", "failure_tolerance": 1, "nodes": [
+// healthyClusterJSON is what GET /v1/cluster tells of three nodes that are well.
+const healthyClusterJSON = `{"cluster_id": "c", "failure_tolerance": 1, "nodes": [
 	{"id": "a", "http": "10.0.0.1:8400", "ops": "10.0.0.1:8401", "peer": "10.0.0.1:8402", "alive": true, "version": "1.0.0"},
 	{"id": "b", "http": "10.0.0.2:8400", "ops": "10.0.0.2:8401", "peer": "10.0.0.2:8402", "alive": true, "version": "1.0.0"},
 	{"id": "c", "http": "10.0.0.3:8400", "ops": "10.0.0.3:8401", "peer": "10.0.0.3:8402", "alive": true, "version": "1.0.0"}],
@@ -31,8 +31,8 @@ const wellCluster = `{"cluster_id": "c", "failure_tolerance": 1, "nodes": [
 		{"node": "c", "applied_index": 8999, "applied": 7999, "hash": "02"}]},
 	{"shard": 1, "leader": "b", "voters": ["a", "b", "c"], "commit_index": 7, "replicas": [{"node": "a"}, {"node": "b"}, {"node": "c"}]}]}`
 
-// wellMetrics is a part of what GET /metrics tells then.
-const wellMetrics = `
+// healthyMetrics is a part of what GET /metrics tells then.
+const healthyMetrics = `
 # TYPE process_open_fds gauge
 process_open_fds 60
 # TYPE process_max_fds gauge
@@ -63,23 +63,23 @@ stockade_log_write_seconds_sum 10
 stockade_log_write_seconds_count 5000
 `
 
-// wellNodes is an examination of these nodes.
-func wellNodes(t *testing.T) *examination {
+// healthyObservations is an examination of these nodes.
+func healthyObservations(t *testing.T) *observations {
 	t.Helper()
-	x := new(examination)
+	o := new(observations)
 	read := func(into *api.Cluster) {
-		if err := json.Unmarshal([]byte(wellCluster), into); err != nil {
+		if err := json.Unmarshal([]byte(healthyClusterJSON), into); err != nil {
 			t.Fatal(err)
 		}
 	}
-	read(&x.cluster)
-	for _, n := range x.cluster.Nodes {
-		answers := nodeAnswers{Node: n, ready: api.Readiness{Shards: []api.ShardReadiness{{Shard: 0, Ready: true}, {Shard: 1, Ready: true}}}}
-		read(&answers.cluster)
-		answers.metrics = readMetrics(t, wellMetrics)
-		x.nodes = append(x.nodes, answers)
+	read(&o.cluster)
+	for _, n := range o.cluster.Nodes {
+		report := nodeReport{Node: n, readiness: api.Readiness{Shards: []api.ShardReadiness{{Shard: 0, Ready: true}, {Shard: 1, Ready: true}}}}
+		read(&report.cluster)
+		report.metrics = readMetrics(t, healthyMetrics)
+		o.nodes = append(o.nodes, report)
 	}
-	return x
+	return o
 }
 
 func readMetrics(t *testing.T, text string) metrics {
@@ -92,44 +92,44 @@ func readMetrics(t *testing.T, text string) metrics {
 	return m
 }
 
-// TestDoctorJudges changes one thing after the other of a cluster that is well.
-func TestDoctorJudges(t *testing.T) {
+// TestChecks changes one thing after the other of a cluster that is well.
+func TestChecks(t *testing.T) {
 	refused := errors.New("connection refused")
-	metric := func(node int, was, is string) func(*examination) {
-		return func(x *examination) {
-			if !strings.Contains(wellMetrics, was) {
+	metric := func(node int, was, is string) func(*observations) {
+		return func(o *observations) {
+			if !strings.Contains(healthyMetrics, was) {
 				t.Fatalf("there is no %s", was)
 			}
-			x.nodes[node].metrics = readMetrics(t, strings.Replace(wellMetrics, was, is, 1))
+			o.nodes[node].metrics = readMetrics(t, strings.Replace(healthyMetrics, was, is, 1))
 		}
 	}
 	for name, tc := range map[string]struct {
-		change func(*examination)
+		change func(*observations)
 		want   []string // level, check, and a part of the message; of all findings that are not ok
 	}{
-		"nothing": {func(*examination) {}, nil},
-		"node down": {func(x *examination) {
-			x.nodes[2].err, x.nodes[2].Alive, x.cluster.Nodes[2].Alive, x.cluster.FailureTolerance = refused, false, false, 0
+		"nothing": {func(*observations) {}, nil},
+		"node down": {func(o *observations) {
+			o.nodes[2].adminPortErr, o.nodes[2].Alive, o.cluster.Nodes[2].Alive, o.cluster.FailureTolerance = refused, false, false, 0
 		}, []string{"problem nodes Sales continue, but node c is down (c: connection refused)"}},
-		"node starting": {func(x *examination) {
-			x.nodes[2].err, x.nodes[2].Alive = &admin.Problem{Problem: api.Problem{Code: problems.NotReady}}, false
+		"node starting": {func(o *observations) {
+			o.nodes[2].adminPortErr, o.nodes[2].Alive = &admin.Problem{Problem: api.Problem{Code: problems.NotReady}}, false
 		}, []string{"warning nodes node c is starting"}},
-		"port closed here": {func(x *examination) { x.nodes[2].err = refused }, []string{"warning nodes node c is running, but its admin port"}},
-		"port closed between two": {func(x *examination) { x.nodes[0].cluster.Nodes[1].Alive = false },
+		"port closed here": {func(o *observations) { o.nodes[2].adminPortErr = refused }, []string{"warning nodes node c is running, but its admin port"}},
+		"port closed between two": {func(o *observations) { o.nodes[0].cluster.Nodes[1].Alive = false },
 			[]string{"problem nodes node b is running, but its peer port 10.0.0.2:8402 is unreachable from a"}},
-		"cut between two, seen from one": {func(x *examination) {
-			x.cluster.Nodes[1].Alive, x.nodes[1].Alive, x.nodes[1].err, x.cluster.FailureTolerance = false, false, refused, 0
-			x.nodes[0].cluster.Nodes[1].Alive, x.cluster.Shards[1].Leader, x.nodes[1].cluster = false, nil, api.Cluster{}
-			x.merge()
+		"cut between two, seen from one": {func(o *observations) {
+			o.cluster.Nodes[1].Alive, o.nodes[1].Alive, o.nodes[1].adminPortErr, o.cluster.FailureTolerance = false, false, refused, 0
+			o.nodes[0].cluster.Nodes[1].Alive, o.cluster.Shards[1].Leader, o.nodes[1].cluster = false, nil, api.Cluster{}
+			o.mergeNodeViews()
 		}, []string{"problem nodes node b is running but is unreachable from a and from this machine"}},
-		"selling port closed": {func(x *examination) { x.nodes[1].selling = refused }, []string{"warning nodes the data port of node b"}},
-		"lag": {func(x *examination) { x.cluster.Shards[0].Replicas[1].AppliedIndex = 100 },
+		"selling port closed": {func(o *observations) { o.nodes[1].dataPortErr = refused }, []string{"warning nodes the data port of node b"}},
+		"lag": {func(o *observations) { o.cluster.Shards[0].Replicas[1].AppliedIndex = 100 },
 			[]string{"warning replicas Sales continue, but node b is too far behind to take over from another node: it has 8900 unapplied log entries"}},
-		"rebuilt": {func(x *examination) {
-			x.nodes[2].ready.Shards[0] = api.ShardReadiness{Shard: 0, Missing: "it is being rebuilt", Since: 1}
+		"rebuilt": {func(o *observations) {
+			o.nodes[2].readiness.Shards[0] = api.ShardReadiness{Shard: 0, Missing: "it is being rebuilt", Since: 1}
 		},
 			[]string{"warning replicas the replica of shard 0 on node c is not ready: it is being rebuilt"}},
-		"one leads all": {func(x *examination) { x.cluster.Shards[1].Leader = x.cluster.Shards[0].Leader },
+		"one leads all": {func(o *observations) { o.cluster.Shards[1].Leader = o.cluster.Shards[0].Leader },
 			[]string{"warning shards shard leadership is unbalanced: a leads 2, b leads 0, c leads 0"}},
 		"invariant":    {metric(1, `violations_total{shard="1"} 0`, `violations_total{shard="1"} 1`), []string{"problem invariants node b detected an invariant violation"}},
 		"clock ahead":  {metric(1, `{peer="c"} 0.002`, `{peer="c"} 0.8`), []string{"warning clocks the clock on node c is 0.8 s ahead of the clock on node b"}},
@@ -138,35 +138,35 @@ func TestDoctorJudges(t *testing.T) {
 		"disk slow":    {metric(0, "4990", "4900"), []string{"warning disks 100 of 5000 write-ahead log writes on node a took longer than 0.1 s"}},
 		"few files":    {metric(0, "65536", "1024"), []string{"warning files node a has 60 open files, and its limit is 1024"}},
 		"certificate":  {metric(0, "4e+09", "1e+09"), []string{"problem certs a certificate used by node a is valid only until 2001-09-09"}},
-		"old backup": {func(x *examination) {
+		"old backup": {func(o *observations) {
 			for i, at := range []string{"1.1e+09", "1.2e+09", "0"} {
-				x.nodes[i].metrics = readMetrics(t, strings.Replace(wellMetrics, "backup_timestamp_seconds 4e+09", "backup_timestamp_seconds "+at, 1))
+				o.nodes[i].metrics = readMetrics(t, strings.Replace(healthyMetrics, "backup_timestamp_seconds 4e+09", "backup_timestamp_seconds "+at, 1))
 			}
 		}, []string{"warning backups the last backup was taken "}},
-		"no backup": {func(x *examination) {
-			for i := range x.nodes {
-				x.nodes[i].metrics = readMetrics(t, strings.Replace(wellMetrics, "backup_timestamp_seconds 4e+09", "backup_timestamp_seconds 0", 1))
+		"no backup": {func(o *observations) {
+			for i := range o.nodes {
+				o.nodes[i].metrics = readMetrics(t, strings.Replace(healthyMetrics, "backup_timestamp_seconds 4e+09", "backup_timestamp_seconds 0", 1))
 			}
 		}, []string{"warning backups no backup has been taken"}},
 		"many files": {metric(0, "open_fds 60", "open_fds 60000"), []string{"warning files node a has 60000 open files"}},
-		"little memory": {func(x *examination) { x.machine = machine{memory: 16e9, memoryLeft: 1e9} },
+		"little memory": {func(o *observations) { o.machine = machineInfo{memoryBytes: 16e9, freeMemoryBytes: 1e9} },
 			[]string{"warning memory this machine has 1.0 GB of 16.0 GB available"}},
-		"data directory": {func(x *examination) { x.machine = machine{dataDir: "/data", err: os.ErrPermission} },
+		"data directory": {func(o *observations) { o.machine = machineInfo{dataDir: "/data", dataDirErr: os.ErrPermission} },
 			[]string{"problem data-dir cannot write to /data: permission denied"}},
-		"data directory of a node that had to end": {func(x *examination) {
-			x.machine = machine{dataDir: "/data", fault: &shardrpc.Fault{Reason: "it is damaged"}}
+		"data directory of a node that had to end": {func(o *observations) {
+			o.machine = machineInfo{dataDir: "/data", fault: &shardrpc.Fault{Reason: "it is damaged"}}
 		}, []string{"problem data-dir the node that uses /data exited with a fatal error: it is damaged"}},
-		"data directory full": {func(x *examination) { x.machine = machine{dataDir: "/data", disk: 50e9, diskLeft: 2e9} },
+		"data directory full": {func(o *observations) { o.machine = machineInfo{dataDir: "/data", diskBytes: 50e9, freeDiskBytes: 2e9} },
 			[]string{"warning data-dir the disk for /data is almost full"}},
-		"slow sync": {func(x *examination) {
-			x.machine = machine{dataDir: "/data", disk: 50e9, diskLeft: 20e9, sync: 25 * time.Millisecond}
+		"slow sync": {func(o *observations) {
+			o.machine = machineInfo{dataDir: "/data", diskBytes: 50e9, freeDiskBytes: 20e9, fsyncLatency: 25 * time.Millisecond}
 		}, []string{"warning data-dir /data has 20.0 GB free, and a write with fsync takes 25 ms"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			x := wellNodes(t)
-			tc.change(x)
+			o := healthyObservations(t)
+			tc.change(o)
 			var wrong []Finding
-			for _, f := range x.judge() {
+			for _, f := range o.runChecks() {
 				if f.Level != levelOK {
 					wrong = append(wrong, f)
 				}
@@ -183,22 +183,22 @@ func TestDoctorJudges(t *testing.T) {
 	}
 }
 
-// TestDoctorClaimsOnlyWhatItSaw: without answers nothing is said to be well, and with some how
+// TestNodeChecksRequireResponses: without answers nothing is said to be well, and with some how
 // many there were.
-func TestDoctorClaimsOnlyWhatItSaw(t *testing.T) {
-	x := wellNodes(t)
+func TestNodeChecksRequireResponses(t *testing.T) {
+	o := healthyObservations(t)
 	claims := func() (all string) {
-		for _, f := range x.judge() {
+		for _, f := range o.runChecks() {
 			all += f.Message + "\n"
 		}
 		return all
 	}
-	x.nodes[0] = nodeAnswers{Node: x.nodes[0].Node, err: os.ErrDeadlineExceeded}
+	o.nodes[0] = nodeReport{Node: o.nodes[0].Node, adminPortErr: os.ErrDeadlineExceeded}
 	if all := claims(); !strings.Contains(all, "clocks are in sync (2 of 3 nodes responded)") {
 		t.Errorf("with two answers: %s", all)
 	}
-	for i := range x.nodes {
-		x.nodes[i] = nodeAnswers{Node: x.nodes[i].Node, err: os.ErrDeadlineExceeded}
+	for i := range o.nodes {
+		o.nodes[i] = nodeReport{Node: o.nodes[i].Node, adminPortErr: os.ErrDeadlineExceeded}
 	}
 	if all := claims(); strings.Contains(all, "clocks") {
 		t.Errorf("without answers: %s", all)

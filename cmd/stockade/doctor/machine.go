@@ -20,65 +20,65 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// machine is what doctor sees of the machine that it runs on. What is 0 is not known.
-type machine struct {
-	memory, memoryLeft uint64 // bytes
-	dataDir            string // "": none was given
-	disk, diskLeft     uint64 // bytes, of the data directory's file system
-	sync               time.Duration
-	err                error // why the data directory could not be looked at
-	fault              *shardrpc.Fault
+// machineInfo is what doctor sees of the machine that it runs on. What is 0 is not known.
+type machineInfo struct {
+	memoryBytes, freeMemoryBytes uint64 // bytes
+	dataDir                      string // "": none was given
+	diskBytes, freeDiskBytes     uint64 // bytes, of the data directory's file system
+	fsyncLatency                 time.Duration
+	dataDirErr                   error // why the data directory could not be looked at
+	fault                        *shardrpc.Fault
 }
 
 // examineMachine looks at the machine and at the disk of dataDir, if that is not "".
-func examineMachine(ctx context.Context, dataDir string) machine {
-	m := machine{dataDir: dataDir}
-	m.memory, m.memoryLeft = memory()
+func examineMachine(ctx context.Context, dataDir string) machineInfo {
+	m := machineInfo{dataDir: dataDir}
+	m.memoryBytes, m.freeMemoryBytes = readMemorySize()
 	if dataDir == "" {
 		return m
 	}
 	m.fault = clusterconfig.Fault(dataDir)
 	space, err := disk.UsageWithContext(ctx, dataDir)
 	if err != nil {
-		m.err = err
+		m.dataDirErr = err
 		return m
 	}
-	m.disk, m.diskLeft = space.Total, space.Free
+	m.diskBytes, m.freeDiskBytes = space.Total, space.Free
 	type result struct {
 		time.Duration
 		error
 	}
 	measured := make(chan result, 1)
 	go func() { // until the disk answers, or the process ends
-		took, err := measureSync(dataDir)
+		took, err := measureFsyncLatency(dataDir)
 		measured <- result{took, err}
 	}()
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	select {
 	case r := <-measured:
-		m.sync, m.err = r.Duration, r.error
+		m.fsyncLatency, m.dataDirErr = r.Duration, r.error
 	case <-ctx.Done():
-		m.err = fmt.Errorf("a test write with fsync did not complete within %v", timeout)
+		m.dataDirErr = fmt.Errorf("a test write with fsync did not complete within %v", roundTimeout)
 	}
 	return m
 }
 
 const (
-	syncedWrites = 25 // enough for a median, and short on a slow disk
-	syncedBytes  = 4096
+	fsyncSamples     = 25 // enough for a median, and short on a slow disk
+	fsyncSampleBytes = 4096
 )
 
-// measureSync gives the median time of synced writes, made as the log makes them: into a file
+// measureFsyncLatency gives the median time of synced writes, made as the log makes them: into a file
 // that has its size already.
-func measureSync(dir string) (took time.Duration, err error) {
+func measureFsyncLatency(dir string) (took time.Duration, err error) {
 	tmp, err := os.CreateTemp(dir, "stockade-doctor-*.tmp")
 	if err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, os.Remove(tmp.Name())) }()
 	var files wal.OS
-	if err := errors.Join(tmp.Close(), files.Create(tmp.Name(), syncedWrites*syncedBytes)); err != nil {
+	if err := errors.Join(tmp.Close(), files.Create(tmp.Name(), fsyncSamples*fsyncSampleBytes)); err != nil {
 		return 0, err
 	}
 	f, err := files.Open(tmp.Name())
@@ -86,10 +86,10 @@ func measureSync(dir string) (took time.Duration, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	times := make([]time.Duration, syncedWrites)
+	times := make([]time.Duration, fsyncSamples)
 	for i := range times {
 		began := time.Now()
-		_, err := f.WriteAt(make([]byte, syncedBytes), int64(i)*syncedBytes)
+		_, err := f.WriteAt(make([]byte, fsyncSampleBytes), int64(i)*fsyncSampleBytes)
 		if err := errors.Join(err, f.Sync()); err != nil {
 			return 0, err
 		}
@@ -99,18 +99,18 @@ func measureSync(dir string) (took time.Duration, err error) {
 	return times[len(times)/2], nil
 }
 
-// memory gives the machine's memory and what of it is left, or the container's if that may use
+// readMemorySize gives the machine's memory and what of it is left, or the container's if that may use
 // less; zeros where the system does not tell.
-func memory() (all, left uint64) {
+func readMemorySize() (total, free uint64) {
 	if machine, err := mem.VirtualMemory(); err == nil {
-		all, left = machine.Total, machine.Available
+		total, free = machine.Total, machine.Available
 	}
 	const container = "/sys/fs/cgroup/memory."
-	if limit := readNumber(container + "max"); limit > 0 && limit < all {
-		used := readNumber(container+"current") - readNumbers(container + "stat")["inactive_file"]
-		all, left = limit, min(left, limit-min(used, limit))
+	if limit := readNumber(container + "max"); limit > 0 && limit < total {
+		used := readNumber(container+"current") - readNamedNumbers(container + "stat")["inactive_file"]
+		total, free = limit, min(free, limit-min(used, limit))
 	}
-	return all, left
+	return total, free
 }
 
 // readNumber reads a file that is one number; 0 if it is not.
@@ -120,8 +120,8 @@ func readNumber(path string) uint64 {
 	return n
 }
 
-// readNumbers reads a file with a name and a number on each line.
-func readNumbers(path string) map[string]uint64 {
+// readNamedNumbers reads a file with a name and a number on each line.
+func readNamedNumbers(path string) map[string]uint64 {
 	text, _ := os.ReadFile(path)
 	numbers := make(map[string]uint64)
 	for line := range strings.Lines(string(text)) {
@@ -132,37 +132,37 @@ func readNumbers(path string) map[string]uint64 {
 	return numbers
 }
 
-func checkMemory(x *examination) []Finding {
-	m := &x.machine
-	if m.memory == 0 {
+func checkMemory(o *observations) []Finding {
+	m := &o.machine
+	if m.memoryBytes == 0 {
 		return nil
 	}
-	f := newFinding(levelOK, "", "this machine has %s of %s available", gigabytes(float64(m.memoryLeft)), gigabytes(float64(m.memory)))
-	if float64(m.memoryLeft) < diagnose.LeastFree*float64(m.memory) {
+	f := newFinding(levelOK, "", "this machine has %s of %s available", formatGigabytes(float64(m.freeMemoryBytes)), formatGigabytes(float64(m.memoryBytes)))
+	if float64(m.freeMemoryBytes) < diagnose.LeastFree*float64(m.memoryBytes) {
 		f.Level, f.Action = levelWarning, "The kernel kills a process when memory runs out. Stop other processes on this machine, or add memory"
 	}
 	return []Finding{f}
 }
 
-func checkDataDir(x *examination) []Finding {
-	m := &x.machine
+func checkDataDir(o *observations) []Finding {
+	m := &o.machine
 	if m.dataDir == "" {
 		return nil
 	}
-	told := func(n nodeAnswers) bool { return n.Fault != nil && n.Fault.At == api.TimeOf(m.fault.At) }
-	if m.fault != nil && !slices.ContainsFunc(x.nodes, told) {
+	reportsSameFault := func(n nodeReport) bool { return n.Fault != nil && n.Fault.At == api.TimeOf(m.fault.At) }
+	if m.fault != nil && !slices.ContainsFunc(o.nodes, reportsSameFault) {
 		f := newFinding(LevelProblem, "Follow the instructions in this message, then start the node", "the node that uses %s exited with a fatal error: %s", m.dataDir, m.fault.Reason)
 		f.Since = api.TimeOf(m.fault.At)
 		return []Finding{f}
 	}
-	if m.err != nil {
-		return []Finding{newFinding(LevelProblem, "Run doctor as the same user as the node, and check the disk", "cannot write to %s: %v", m.dataDir, m.err)}
+	if m.dataDirErr != nil {
+		return []Finding{newFinding(LevelProblem, "Run doctor as the same user as the node, and check the disk", "cannot write to %s: %v", m.dataDir, m.dataDirErr)}
 	}
-	if found := checkRoom(m.dataDir, float64(m.diskLeft), float64(m.disk)); found != nil {
+	if found := checkFreeSpace(m.dataDir, float64(m.freeDiskBytes), float64(m.diskBytes)); found != nil {
 		return found
 	}
-	f := newFinding(levelOK, "", "%s has %s free, and a write with fsync takes %.2g ms", m.dataDir, gigabytes(float64(m.diskLeft)), m.sync.Seconds()*1000)
-	if m.sync > slowSync {
+	f := newFinding(levelOK, "", "%s has %s free, and a write with fsync takes %.2g ms", m.dataDir, formatGigabytes(float64(m.freeDiskBytes)), m.fsyncLatency.Seconds()*1000)
+	if m.fsyncLatency > slowFsyncThreshold {
 		f.Level, f.Action = levelWarning, "Every sale waits for two fsyncs. Use a dedicated SSD"
 	}
 	return []Finding{f}

@@ -96,7 +96,7 @@ type SKU struct {
 }
 
 // Read reads what is at a path. An error means that it could not; damage is in the answer.
-func Read(path string, entries, skus bool) (*Contents, error) {
+func Read(path string, listEntries, listSKUs bool) (*Contents, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, err
@@ -104,54 +104,54 @@ func Read(path string, entries, skus bool) (*Contents, error) {
 	x := new(Contents)
 	switch {
 	case info.IsDir():
-		err = x.dataDir(path)
+		err = x.readDataDir(path)
 	case filepath.Ext(path) == ".log":
-		err = x.segment(path, entries)
+		err = x.readSegment(path, listEntries)
 	default:
-		err = x.file(path, skus)
+		err = x.readBackupOrSnapshot(path, listSKUs)
 	}
 	return x, err
 }
 
-// file reads a backup or a snapshot.
-func (x *Contents) file(path string, skus bool) error {
+// readBackupOrSnapshot reads a backup or a snapshot.
+func (c *Contents) readBackupOrSnapshot(path string, listSKUs bool) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }()
 	b := bufio.NewReader(f)
-	if beginning, _ := b.Peek(8); !raftfsm.IsBackup(beginning) { // nor is a shorter file one
-		return x.snapshot(path, skus)
+	if magic, _ := b.Peek(8); !raftfsm.IsBackup(magic) { // nor is a shorter file one
+		return c.readSnapshot(path, listSKUs)
 	}
-	var look func(*ledger.State)
-	all := make(units)
-	if skus {
-		look = func(state *ledger.State) { all.add(state, exchanged) }
+	var visitShard func(*ledger.State)
+	all := make(stockBySKU)
+	if listSKUs {
+		visitShard = func(state *ledger.State) { all.addShard(state, netUnitsSent) }
 	}
-	h, totals, err := raftfsm.VerifyBackup(b, look)
+	h, totals, err := raftfsm.VerifyBackup(b, visitShard)
 	if errors.Is(err, raftfsm.ErrBackupDamaged) {
-		x.Damage = append(x.Damage, fmt.Sprintf("%s: %v. Use another copy of this backup, or an older backup", path, err))
+		c.Damage = append(c.Damage, fmt.Sprintf("%s: %v. Use another copy of this backup, or an older backup", path, err))
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	x.Backup, x.SKUs = BackupOf(&h, totals), all.sorted()
+	c.Backup, c.SKUs = BackupOf(&h, totals), all.sorted()
 	return nil
 }
 
-// damaged notes damage, and gives back other errors.
-func (x *Contents) damaged(err error) error {
+// recordDamage notes damage, and gives back other errors.
+func (c *Contents) recordDamage(err error) error {
 	var damage *wal.DamageError
 	if errors.As(err, &damage) {
-		x.Damage = append(x.Damage, damage.Error())
+		c.Damage = append(c.Damage, damage.Error())
 		return nil
 	}
 	return err
 }
 
-func (x *Contents) dataDir(dir string) error {
+func (c *Contents) readDataDir(dir string) error {
 	found, ok, err := clusterconfig.Inspect(dir)
 	removed := errors.Is(err, clusterconfig.ErrRemoved)
 	if err != nil && !removed {
@@ -160,39 +160,39 @@ func (x *Contents) dataDir(dir string) error {
 	if !ok {
 		return fmt.Errorf("%s is not a node's data directory: it does not contain node.json", dir)
 	}
-	x.Node = &Node{ID: string(found.NodeID), Incarnation: found.Incarnation, Created: api.TimeOf(found.Created)}
+	c.Node = &Node{ID: string(found.NodeID), Incarnation: found.Incarnation, Created: api.TimeOf(found.Created)}
 	if removed {
-		x.Node.Removed = err.Error()
+		c.Node.Removed = err.Error()
 	}
-	if c := found.Cluster; c != nil {
-		x.Node.Cluster = &clusterOnDisk{ID: c.ID, Format: int(c.Format), Formed: api.TimeOf(c.Formed), Shards: c.Shards, Replicas: c.Replicas, RetentionSeconds: int64(c.Retention().Seconds())}
-		for _, p := range c.Peers(nil) {
-			x.Node.Cluster.Members = append(x.Node.Cluster.Members, p.String())
+	if cluster := found.Cluster; cluster != nil {
+		c.Node.Cluster = &clusterOnDisk{ID: cluster.ID, Format: int(cluster.Format), Formed: api.TimeOf(cluster.Formed), Shards: cluster.Shards, Replicas: cluster.Replicas, RetentionSeconds: int64(cluster.Retention().Seconds())}
+		for _, p := range cluster.Peers(nil) {
+			c.Node.Cluster.Members = append(c.Node.Cluster.Members, p.String())
 		}
 	}
-	if x.Node.Process, err = clusterconfig.User(dir); err != nil {
+	if c.Node.Process, err = clusterconfig.User(dir); err != nil {
 		return err
 	}
-	if x.Node.Process == "" {
-		if err := x.journal(filepath.Join(dir, clusterconfig.JournalDir), found.Shards); err != nil {
+	if c.Node.Process == "" {
+		if err := c.readWAL(filepath.Join(dir, clusterconfig.JournalDir), found.Shards); err != nil {
 			return err
 		}
 	}
 	for shard := range found.Shards {
-		if err := x.replica(clusterconfig.ReplicaDir(dir, shard), shard); err != nil {
+		if err := c.readReplicaSnapshots(clusterconfig.ReplicaDir(dir, shard), shard); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// journal reads the log of all replicas.
-func (x *Contents) journal(dir string, shards int) error {
+// readWAL reads the log of all replicas.
+func (c *Contents) readWAL(dir string, shards int) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil // it is made, or made anew, when the node starts
 	}
 	r, err := wal.OpenReader(dir, shards)
-	if err := x.damaged(err); err != nil {
+	if err := c.recordDamage(err); err != nil {
 		return err
 	}
 	if r == nil {
@@ -202,45 +202,45 @@ func (x *Contents) journal(dir string, shards int) error {
 	}
 	for shard, h := range r.Held {
 		if h.Term > 0 {
-			x.Shards = append(x.Shards, Shard{shard, h})
+			c.Shards = append(c.Shards, Shard{shard, h})
 		}
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.log"))
 	for _, path := range files {
 		s, _ := wal.ReadSegment(path, func(int, *raft.Log) {}) // what is damaged of those that count was found above
-		x.Segments = append(x.Segments, Segment{path, r.Held != nil && !slices.Contains(r.Segments, path), s})
+		c.Segments = append(c.Segments, Segment{path, r.Held != nil && !slices.Contains(r.Segments, path), s})
 	}
 	return err
 }
 
-// replica reads the snapshots of a shard.
-func (x *Contents) replica(dir string, shard int) error {
+// readReplicaSnapshots reads the snapshots of a shard.
+func (c *Contents) readReplicaSnapshots(dir string, shard int) error {
 	found, err := snapshots.Find(dir)
 	for _, s := range found {
 		err := s.Err
 		if err == nil {
-			err = x.snapshot(s.State, false)
+			err = c.readSnapshot(s.State, false)
 		}
-		if errors.Is(err, fs.ErrNotExist) && x.Node.Process != "" {
+		if errors.Is(err, fs.ErrNotExist) && c.Node.Process != "" {
 			continue // the node has removed it meanwhile
 		}
-		if err := x.damaged(err); err != nil {
+		if err := c.recordDamage(err); err != nil {
 			return err
 		}
 	}
-	for _, s := range x.Shards {
+	for _, s := range c.Shards {
 		if _, err := os.Stat(dir); s.Shard == shard && err == nil {
 			var newest snapshots.Last
 			if len(found) > 0 {
 				newest = found[0].Last
 			}
-			_ = x.damaged(snapshots.CheckGap(dir, s.First, s.Last, newest)) // it has no other errors
+			_ = c.recordDamage(snapshots.CheckGap(dir, s.First, s.Last, newest)) // it has no other errors
 		}
 	}
 	return err
 }
 
-func (x *Contents) segment(path string, entries bool) error {
+func (c *Contents) readSegment(path string, listEntries bool) error {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return err
@@ -253,15 +253,15 @@ func (x *Contents) segment(path string, entries bool) error {
 		return fmt.Errorf("cannot read %s while the node is running: stop the node (process %s) first", path, process)
 	}
 	s, err := wal.ReadSegment(path, func(shard int, l *raft.Log) {
-		if entries {
-			x.entry(shard, l)
+		if listEntries {
+			c.addEntry(shard, l)
 		}
 	})
-	x.Segments = []Segment{{Path: path, Segment: s}}
-	return x.damaged(err)
+	c.Segments = []Segment{{Path: path, Segment: s}}
+	return c.recordDamage(err)
 }
 
-func (x *Contents) entry(shard int, l *raft.Log) {
+func (c *Contents) addEntry(shard int, l *raft.Log) {
 	e := Entry{Shard: shard, Index: l.Index, Term: l.Term, Type: strings.ToLower(strings.TrimPrefix(l.Type.String(), "Log"))}
 	if l.Type == raft.LogCommand {
 		e.Type = raftfsm.EntryKind(l.Data)
@@ -269,10 +269,10 @@ func (x *Contents) entry(shard int, l *raft.Log) {
 	if e.Type == "commands" {
 		var err error
 		if e.Commands, err = countCommands(l.Data); err != nil {
-			x.Damage = append(x.Damage, fmt.Sprintf("entry %d of shard %d: %v", l.Index, shard, err))
+			c.Damage = append(c.Damage, fmt.Sprintf("entry %d of shard %d: %v", l.Index, shard, err))
 		}
 	}
-	x.Entries = append(x.Entries, e)
+	c.Entries = append(c.Entries, e)
 }
 
 // countCommands counts the commands in an entry by kind.
@@ -288,7 +288,7 @@ func countCommands(data []byte) (map[string]int, error) {
 	return kinds, err
 }
 
-func (x *Contents) snapshot(path string, skus bool) error {
+func (c *Contents) readSnapshot(path string, listSKUs bool) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -300,37 +300,37 @@ func (x *Contents) snapshot(path string, skus bool) error {
 	}
 	var state *ledger.State
 	var h raftfsm.SnapshotHeader
-	if skus {
+	if listSKUs {
 		h, state, err = raftfsm.ReadSnapshot(f)
 	} else {
 		h, err = raftfsm.VerifySnapshot(f)
 	}
 	if errors.Is(err, raftfsm.ErrSnapshotDamaged) && filepath.Base(path) != snapshots.StateFile {
-		x.Damage = append(x.Damage, path+" is not a backup, or its header is corrupt. Use another copy of this backup, or an older backup")
+		c.Damage = append(c.Damage, path+" is not a backup, or its header is corrupt. Use another copy of this backup, or an older backup")
 		return nil
 	}
 	if errors.Is(err, raftfsm.ErrSnapshotDamaged) {
-		return x.damaged(snapshots.Damage(filepath.Dir(filepath.Dir(filepath.Dir(path))), path, err))
+		return c.recordDamage(snapshots.Damage(filepath.Dir(filepath.Dir(filepath.Dir(path))), path, err))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	x.Snapshots = append(x.Snapshots, Snapshot{
+	c.Snapshots = append(c.Snapshots, Snapshot{
 		Path: path, Shard: int(h.Shard), Cluster: h.ClusterID, Index: h.Index, Term: h.Term, Size: info.Size(), Written: info.ModTime().UTC(),
 	})
 	if state != nil {
-		all := make(units)
-		all.add(state, waiting)
-		x.SKUs = all.sorted()
+		all := make(stockBySKU)
+		all.addShard(state, unitsInOutbox)
+		c.SKUs = all.sorted()
 	}
 	return nil
 }
 
-// units are those of each SKU in some shards.
-type units map[string]SKU
+// stockBySKU are those of each SKU in some shards.
+type stockBySKU map[string]SKU
 
-// add adds those of a shard. inTransit tells how many are on their way to other shards.
-func (u units) add(state *ledger.State, inTransit func(*allocator.BucketReport) allocator.Quantity) {
+// addShard adds those of a shard. inTransit tells how many are on their way to other shards.
+func (u stockBySKU) addShard(state *ledger.State, inTransit func(*allocator.BucketReport) allocator.Quantity) {
 	for _, sku := range state.SKUs() {
 		b, s := state.Bucket(sku), u[string(sku)]
 		s.SKU = string(sku)
@@ -343,20 +343,20 @@ func (u units) add(state *ledger.State, inTransit func(*allocator.BucketReport) 
 	}
 }
 
-func (u units) sorted() []SKU {
+func (u stockBySKU) sorted() []SKU {
 	return slices.SortedFunc(maps.Values(u), func(a, b SKU) int { return cmp.Compare(a.SKU, b.SKU) })
 }
 
-// waiting are the units that one shard has sent, as far as it knows.
-func waiting(b *allocator.BucketReport) (sum allocator.Quantity) {
+// unitsInOutbox are the units that one shard has sent, as far as it knows.
+func unitsInOutbox(b *allocator.BucketReport) (sum allocator.Quantity) {
 	for _, t := range b.Outbox {
 		sum += t.Quantity
 	}
 	return sum
 }
 
-// exchanged adds up to the units in transit when all shards are added.
-func exchanged(b *allocator.BucketReport) (sum allocator.Quantity) {
+// netUnitsSent adds up to the units in transit when all shards are added.
+func netUnitsSent(b *allocator.BucketReport) (sum allocator.Quantity) {
 	for _, f := range b.Flows {
 		sum += f.Sent - f.Received
 	}

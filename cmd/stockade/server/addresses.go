@@ -15,8 +15,8 @@ type Addresses struct {
 	Gossip string `json:"gossip,omitempty"` // empty when gossip is off
 }
 
-// write replaces the file atomically: no reader sees half of it.
-func (a Addresses) write(path string) error {
+// writeFile replaces the file atomically: no reader sees half of it.
+func (a Addresses) writeFile(path string) error {
 	encoded, err := json.Marshal(a)
 	if err != nil {
 		return fmt.Errorf("encode the addresses: %w", err)

@@ -25,30 +25,30 @@ import (
 // its membership. A nil gossip does nothing. Only the goroutine that starts and stops the
 // service uses it.
 type gossipService struct {
-	settings settings.Values
-	listen   string
-	keys     *gossip.Keys // nil: nothing is encrypted
+	settings   settings.Values
+	listenAddr string
+	keys       *gossip.Keys // nil: nothing is encrypted
 
-	port    *gossip.Port       // nil until it is open
-	members *gossip.Membership // nil until it is started
-	stop    context.CancelFunc // ends follow
-	ctx     context.Context
-	done    sync.WaitGroup
+	port      *gossip.Port       // nil until it is open
+	members   *gossip.Membership // nil until it is started
+	stop      context.CancelFunc // ends follow
+	ctx       context.Context
+	followers sync.WaitGroup
 }
 
 // GossipKeys is the file beside certificates that encrypts the gossip.
 const GossipKeys = "gossip-keys"
 
-// gossipOf reads the settings. def is where to listen if no address is set. It returns nil,
+// newGossipService reads the settings. def is where to listen if no address is set. It returns nil,
 // for no gossip, if then nobody could be found: no members are named, and def can't be
 // reached or known by others.
-func gossipOf(s settings.Values, def string) (*gossipService, error) {
-	g := &gossipService{settings: s, listen: s.Text("gossip")}
-	if g.listen == "" {
-		if s.Text("join") == "" && (isLoopback(def) || strings.HasSuffix(def, ":0")) {
+func newGossipService(s settings.Values, defaultAddr string) (*gossipService, error) {
+	g := &gossipService{settings: s, listenAddr: s.Text("gossip")}
+	if g.listenAddr == "" {
+		if s.Text("join") == "" && (isLoopback(defaultAddr) || strings.HasSuffix(defaultAddr, ":0")) {
 			return nil, nil
 		}
-		g.listen = def
+		g.listenAddr = defaultAddr
 	}
 	if path := gossipKeyFile(s); path != "" {
 		keys, err := gossip.ReadKeys(path)
@@ -57,11 +57,11 @@ func gossipOf(s settings.Values, def string) (*gossipService, error) {
 		}
 		g.keys = keys
 	}
-	if g.keys == nil && !isLoopback(g.listen) && !s.Yes("insecure") && !s.Yes("accept-plain") {
+	if g.keys == nil && !isLoopback(g.listenAddr) && !s.Yes("insecure") && !s.Yes("accept-plain") {
 		if dir := s.Text("certs"); dir != "" {
 			return nil, fmt.Errorf("the gossip key file %s is missing: copy it from another member's certificate directory, or run stockade certs create again", filepath.Join(dir, GossipKeys))
 		}
-		return nil, fmt.Errorf("--gossip %s is reachable from other machines, but gossip is not encrypted: set --gossip-key-file FILE, or pass --insecure if you trust every host on the network", g.listen)
+		return nil, fmt.Errorf("--gossip %s is reachable from other machines, but gossip is not encrypted: set --gossip-key-file FILE, or pass --insecure if you trust every host on the network", g.listenAddr)
 	}
 	return g, nil
 }
@@ -80,18 +80,18 @@ func gossipKeyFile(s settings.Values) string {
 	return path
 }
 
-// gossipBeside is a node's default gossip address: one port above its peer port. So nodes
+// defaultGossipAddr is a node's default gossip address: one port above its peer port. So nodes
 // find each other by the list of initial nodes, even if no member is named or the named
 // ones are gone.
-func gossipBeside(peer string) (string, error) { return PortAbove(peer, 1) }
+func defaultGossipAddr(peer string) (string, error) { return PortAbove(peer, 1) }
 
 // open opens the port. Called long before start, it reports a port in use early.
 func (g *gossipService) open(ctx context.Context) (err error) {
 	if g == nil {
 		return nil
 	}
-	if g.port, err = gossip.Listen(ctx, g.listen); err != nil {
-		return cannotListen("gossip", g.listen, err)
+	if g.port, err = gossip.Listen(ctx, g.listenAddr); err != nil {
+		return listenError("gossip", g.listenAddr, err)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (g *gossipService) start(s *Service, cluster string, facts gossip.Facts, no
 	g.ctx, g.stop = context.WithCancel(context.Background())
 	s.Addresses.Gossip = members.Addr()
 	if g.keys != nil { // so that they can be rotated without restarts
-		go s.follow("gossip keys", func() ([]any, error) {
+		go s.reloadPeriodically("gossip keys", func() ([]any, error) {
 			changed, err := g.keys.Reload(gossipKeyFile(g.settings))
 			if !changed {
 				return nil, err
@@ -116,12 +116,12 @@ func (g *gossipService) start(s *Service, cluster string, facts gossip.Facts, no
 			return []any{"keys", len(g.keys.All()), "sends_with", gossip.KeyName(g.keys.All()[0])}, err
 		})
 	}
-	return members.Update(func(f *gossip.Facts) { f.Peer = withHost(f.Peer, members.Addr()) })
+	return members.Update(func(f *gossip.Facts) { f.Peer = fillUnspecifiedHost(f.Peer, members.Addr()) })
 }
 
-// withHost replaces an unspecified host such as 0.0.0.0 by the host of another address at
+// fillUnspecifiedHost replaces an unspecified host such as 0.0.0.0 by the host of another address at
 // which others reach this machine.
-func withHost(addr, other string) string {
+func fillUnspecifiedHost(addr, other string) string {
 	host, port, err := net.SplitHostPort(addr)
 	ip := net.ParseIP(host)
 	if err != nil || host != "" && (ip == nil || !ip.IsUnspecified()) {
@@ -134,9 +134,9 @@ func withHost(addr, other string) string {
 	return net.JoinHostPort(reached, port)
 }
 
-// withNode starts gossip for a node: it announces which shards the node leads, and tells
+// startForNode starts gossip for a node: it announces which shards the node leads, and tells
 // the node where the others are.
-func (g *gossipService) withNode(s *Service, node *shard.Node) error {
+func (g *gossipService) startForNode(s *Service, node *shard.Node) error {
 	if g == nil {
 		return nil
 	}
@@ -153,22 +153,22 @@ func (g *gossipService) withNode(s *Service, node *shard.Node) error {
 	if err := g.start(s, cluster.ID, facts, nodes); err != nil {
 		return err
 	}
-	free := strings.HasSuffix(g.settings.Text("peer"), ":0") // then the others' ports are anywhere too
+	randomPorts := strings.HasSuffix(g.settings.Text("peer"), ":0") // then the others' ports are anywhere too
 	for _, m := range cluster.Members {
-		if addr, err := gossipBeside(m.Address); err == nil && !free && m.ID != node.ID() {
+		if addr, err := defaultGossipAddr(m.Address); err == nil && !randomPorts && m.ID != node.ID() {
 			g.members.Meet(addr)
 		}
 	}
 	node.OnLead(func(shard allocator.ShardID, term uint64) {
 		g.members.Lead(gossip.Claim{Shard: uint16(shard), Term: term})
 	})
-	g.follow(node.Dispatcher().Directory(), node.Relocate)
+	g.followMembership(node.Dispatcher().Directory(), node.Relocate)
 	return nil
 }
 
-// find starts gossip for a router: it asks the named members which cluster this is, and
+// startForRouter starts gossip for a router: it asks the named members which cluster this is, and
 // waits until it has found a node.
-func (g *gossipService) find(ctx context.Context, s *Service) error {
+func (g *gossipService) startForRouter(ctx context.Context, s *Service) error {
 	if g == nil {
 		return nil
 	}
@@ -176,20 +176,20 @@ func (g *gossipService) find(ctx context.Context, s *Service) error {
 		return err
 	}
 	var cluster string
-	err := retry(ctx, lookUpPause, func() (err error) {
+	err := retry(ctx, discoveryRetryInterval, func() (err error) {
 		cluster, err = gossip.Discover(ctx, g.settings.List("join"))
 		return err
 	}, func(err error) { s.log.Warn("cluster not found yet", "error", err) })
 	if err != nil {
 		return err
 	}
-	id := cmp.Or(g.settings.Text("id"), routerID())
+	id := cmp.Or(g.settings.Text("id"), generateRouterID())
 	if err := g.start(s, cluster, gossip.Facts{ID: id, Role: gossip.Router}, nil); err != nil {
 		return err
 	}
 	s.log.Info("discovering cluster nodes", "cluster", cluster, "router", id)
-	return retry(ctx, lookUpPause, func() error {
-		if len(g.nodes()) == 0 {
+	return retry(ctx, discoveryRetryInterval, func() error {
+		if len(g.liveNodes()) == 0 {
 			return errors.New("no live node is known")
 		}
 		return nil
@@ -211,8 +211,8 @@ func (g *gossipService) findNodes(ctx context.Context) ([]clusterconfig.Peer, er
 // maxHostChars leaves room for the random part of a router's name.
 const maxHostChars = settings.MaxIDLen - 9
 
-// routerID makes a unique name that begins with the host's.
-func routerID() string {
+// generateRouterID makes a unique name that begins with the host's.
+func generateRouterID() string {
 	host, _ := os.Hostname()
 	host = strings.Map(func(r rune) rune {
 		if settings.ValidID(string(r)) {
@@ -223,8 +223,8 @@ func routerID() string {
 	return host[:min(len(host), maxHostChars)] + "-" + strings.ToLower(rand.Text()[:8])
 }
 
-// nodes lists the nodes that are alive.
-func (g *gossipService) nodes() (known []clusterconfig.Peer) {
+// liveNodes lists the nodes that are alive.
+func (g *gossipService) liveNodes() (known []clusterconfig.Peer) {
 	if g == nil || g.members == nil {
 		return nil
 	}
@@ -234,23 +234,23 @@ func (g *gossipService) nodes() (known []clusterconfig.Peer) {
 	return known
 }
 
-// follow keeps the directory up to date with who leads, and calls moved with the nodes'
+// followMembership keeps the directory up to date with who leads, and calls moved with the nodes'
 // addresses, until the service stops.
-func (g *gossipService) follow(directory *shardrpc.Directory, moved func(id shardrpc.NodeID, addr string)) {
+func (g *gossipService) followMembership(directory *shardrpc.Directory, onAddress func(id shardrpc.NodeID, addr string)) {
 	if g == nil {
 		return
 	}
-	g.done.Go(func() {
-		told := make(map[uint16]gossip.Claim)
+	g.followers.Go(func() {
+		lastClaims := make(map[uint16]gossip.Claim)
 		for {
 			changed := g.members.Changed()
 			view := g.members.View()
 			for _, m := range view.Alive(gossip.Node) {
-				moved(shardrpc.NodeID(m.ID), m.Peer)
+				onAddress(shardrpc.NodeID(m.ID), m.Peer)
 			}
 			for _, c := range view.Leaders {
-				if told[c.Shard] != c { // repeating it would bring back a leader that has failed since
-					told[c.Shard] = c
+				if lastClaims[c.Shard] != c { // repeating it would bring back a leader that has failed since
+					lastClaims[c.Shard] = c
 					directory.LearnTerm(allocator.ShardID(c.Shard), shardrpc.NodeID(c.Node), c.Term)
 				}
 			}
@@ -279,6 +279,6 @@ func (g *gossipService) close() error {
 		return g.port.Close()
 	}
 	g.stop()
-	g.done.Wait()
+	g.followers.Wait()
 	return g.members.Close()
 }

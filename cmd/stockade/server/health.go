@@ -13,26 +13,26 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// longElection is longer than shards usually are without a leader: after that something is broken.
-const longElection = 10 * time.Second
+// maxElectionTime is longer than shards usually are without a leader: after that something is broken.
+const maxElectionTime = 10 * time.Second
 
-// ledPatience bounds how long nodes are asked which shards they lead. Kubernetes waits a second for a probe.
-const ledPatience = 500 * time.Millisecond
+// leaderQueryTimeout bounds how long nodes are asked which shards they lead. Kubernetes waits a second for a probe.
+const leaderQueryTimeout = 500 * time.Millisecond
 
 // health answers the probes of one process. It is safe for concurrent use.
 type health struct {
-	plain     bool // connections without TLS are accepted too
-	shards    int
-	self      shardrpc.NodeID
-	node      shardrpc.Node // nil for a router alone
-	directory *shardrpc.Directory
+	acceptsPlain bool // connections without TLS are accepted too
+	shardCount   int
+	self         shardrpc.NodeID
+	node         shardrpc.Node // nil for a router alone
+	directory    *shardrpc.Directory
 
-	started  atomic.Bool // the replicas here have caught up since the start
-	balanced atomic.Bool // a load balancer goes by the answers
-	stopping atomic.Bool
+	caughtUp           atomic.Bool // the replicas here have caught up since the start
+	behindLoadBalancer atomic.Bool // a load balancer goes by the answers
+	stopping           atomic.Bool
 
-	mu    sync.Mutex
-	since map[allocator.ShardID]time.Time // made when needed: when a shard was first seen not ready
+	mu            sync.Mutex
+	notReadySince map[allocator.ShardID]time.Time // made when needed: when a shard was first seen not ready
 }
 
 // Live implements httpapi.Health. A node that can't go on ends its process, so
@@ -43,7 +43,7 @@ func (h *health) Live() error { return nil }
 func (h *health) Started() bool { return true }
 
 // Balanced implements httpapi.Health.
-func (h *health) Balanced() { h.balanced.Store(true) }
+func (h *health) Balanced() { h.behindLoadBalancer.Store(true) }
 
 // Ready implements httpapi.Health. There are two questions:
 //
@@ -53,35 +53,35 @@ func (h *health) Balanced() { h.balanced.Store(true) }
 //   - With strict: is all well, so that after this process the next one may be restarted? Every shard must
 //     have a leader that can be reached, and the replicas here must be caught up and vote.
 func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
-	own := h.ownReplicas(ctx)
-	var led map[allocator.ShardID]bool
-	if strict && len(own) < h.shards {
-		led = h.led(ctx)
+	local := h.localReplicas(ctx)
+	var hasLeader map[allocator.ShardID]bool
+	if strict && len(local) < h.shardCount {
+		hasLeader = h.shardsWithLeader(ctx)
 	}
-	r := api.Readiness{AcceptsPlain: h.plain}
-	some, all, started := false, true, true
-	for i := range h.shards {
+	r := api.Readiness{AcceptsPlain: h.acceptsPlain}
+	anyUsable, allReady, caughtUp := false, true, true
+	for i := range h.shardCount {
 		id := allocator.ShardID(i)
-		missing, since := h.outage(id, own[id], led)
-		out := missing != ""
-		if !out {
-			missing = behind(own[id])
+		missing, since := h.outageReason(id, local[id], hasLeader)
+		unusable := missing != ""
+		if !unusable {
+			missing = replicaLagReason(local[id])
 		}
-		s := h.shard(id, missing, since)
-		some, all = some || !out, all && s.Ready
+		s := h.shardReadiness(id, missing, since)
+		anyUsable, allReady = anyUsable || !unusable, allReady && s.Ready
 		// Nobody knows when a shard without a majority comes back: a start does not wait for it.
-		lasts := out && time.Since(s.Since.Time()) > longElection
-		started = started && (s.Ready || own[id] == nil || lasts)
+		longOutage := unusable && time.Since(s.Since.Time()) > maxElectionTime
+		caughtUp = caughtUp && (s.Ready || local[id] == nil || longOutage)
 		r.Shards = append(r.Shards, s)
 	}
-	if started {
-		h.started.Store(true)
+	if caughtUp {
+		h.caughtUp.Store(true)
 	}
-	r.Ready = !h.stopping.Load() && some && h.started.Load() && (all || !strict)
+	r.Ready = !h.stopping.Load() && anyUsable && h.caughtUp.Load() && (allReady || !strict)
 	return r
 }
 
-func (h *health) ownReplicas(ctx context.Context) map[allocator.ShardID]*shardrpc.ShardStatus {
+func (h *health) localReplicas(ctx context.Context) map[allocator.ShardID]*shardrpc.ShardStatus {
 	if h.node == nil {
 		return nil
 	}
@@ -89,91 +89,91 @@ func (h *health) ownReplicas(ctx context.Context) map[allocator.ShardID]*shardrp
 	if err != nil {
 		return nil
 	}
-	own := make(map[allocator.ShardID]*shardrpc.ShardStatus, len(status.Shards))
+	local := make(map[allocator.ShardID]*shardrpc.ShardStatus, len(status.Shards))
 	for i := range status.Shards {
-		own[status.Shards[i].Shard] = &status.Shards[i]
+		local[status.Shards[i].Shard] = &status.Shards[i]
 	}
-	return own
+	return local
 }
 
-// led asks the nodes which shards they lead.
-func (h *health) led(ctx context.Context) map[allocator.ShardID]bool {
-	ctx, cancel := context.WithTimeout(ctx, ledPatience)
+// shardsWithLeader asks the nodes which shards they lead.
+func (h *health) shardsWithLeader(ctx context.Context) map[allocator.ShardID]bool {
+	ctx, cancel := context.WithTimeout(ctx, leaderQueryTimeout)
 	defer cancel()
-	led := make(map[allocator.ShardID]bool)
+	hasLeader := make(map[allocator.ShardID]bool)
 	for _, m := range h.directory.Statuses(ctx) {
 		for i := range m.Status.Shards {
 			if s := &m.Status.Shards[i]; s.Ready && m.Err == nil {
-				led[s.Shard] = true
+				hasLeader[s.Shard] = true
 			}
 		}
 	}
-	return led
+	return hasLeader
 }
 
-// shard says what a shard lacks, if anything, and since when. since is zero if that is not known.
-func (h *health) shard(id allocator.ShardID, missing string, since time.Time) api.ShardReadiness {
+// shardReadiness says what a shard lacks, if anything, and since when. since is zero if that is not known.
+func (h *health) shardReadiness(id allocator.ShardID, missing string, since time.Time) api.ShardReadiness {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if missing == "" {
-		delete(h.since, id)
+		delete(h.notReadySince, id)
 		return api.ShardReadiness{Shard: int(id), Ready: true}
 	}
 	if since.IsZero() {
-		since = h.firstSeen(id)
+		since = h.firstSeenNotReady(id)
 	}
 	return api.ShardReadiness{Shard: int(id), Missing: missing, Since: api.TimeOf(since)}
 }
 
-// firstSeen is when a shard was first seen not ready. h.mu is held.
-func (h *health) firstSeen(id allocator.ShardID) time.Time {
-	if h.since == nil {
-		h.since = make(map[allocator.ShardID]time.Time)
+// firstSeenNotReady is when a shard was first seen not ready. h.mu is held.
+func (h *health) firstSeenNotReady(id allocator.ShardID) time.Time {
+	if h.notReadySince == nil {
+		h.notReadySince = make(map[allocator.ShardID]time.Time)
 	}
-	if h.since[id].IsZero() {
-		h.since[id] = time.Now()
+	if h.notReadySince[id].IsZero() {
+		h.notReadySince[id] = time.Now()
 	}
-	return h.since[id]
+	return h.notReadySince[id]
 }
 
-// outage says why a shard can't be used from here, and since when if that is known; "": it can. own is the
+// outageReason says why a shard can't be used from here, and since when if that is known; "": it can. own is the
 // replica here, nil when there is none. led are the shards that a node leads, or nil: then the directory is
 // believed, which may not have heard that a leader has lost its majority.
-func (h *health) outage(id allocator.ShardID, own *shardrpc.ShardStatus, led map[allocator.ShardID]bool) (string, time.Time) {
+func (h *health) outageReason(id allocator.ShardID, local *shardrpc.ShardStatus, hasLeader map[allocator.ShardID]bool) (string, time.Time) {
 	switch {
-	case own == nil:
+	case local == nil:
 		leader, node, ok := h.directory.Leader(id)
 		if !ok {
 			_, since := h.directory.Trouble(id)
 			return "no known leader", since
 		}
-		if why, since := h.unreachable(leader, node); why != "" || led == nil || led[id] {
-			return why, since
+		if reason, since := h.leaderUnreachableReason(leader, node); reason != "" || hasLeader == nil || hasLeader[id] {
+			return reason, since
 		}
 		return fmt.Sprintf("the last known leader, node %s, is no longer the leader", leader), time.Time{}
-	case own.Leader == "":
+	case local.Leader == "":
 		// The directory may know of the same outage earlier, because a
 		// connection breaks before an election times out. Refused requests
 		// report its time too.
-		since := own.LeaderSince
+		since := local.LeaderSince
 		if _, failing := h.directory.Trouble(id); !failing.IsZero() && failing.Before(since) {
 			since = failing
 		}
 		return "the local replica has no known leader", since
-	case own.Restoring:
+	case local.Restoring:
 		return "a restore is in progress or was interrupted (if it was interrupted, run it again)", time.Time{}
-	case own.Leader != h.self:
-		node, _ := h.directory.Member(own.Leader)
-		return h.unreachable(own.Leader, node)
-	case !own.Ready:
-		return "the local replica is the leader but is still applying earlier log entries", own.LeaderSince
+	case local.Leader != h.self:
+		node, _ := h.directory.Member(local.Leader)
+		return h.leaderUnreachableReason(local.Leader, node)
+	case !local.Ready:
+		return "the local replica is the leader but is still applying earlier log entries", local.LeaderSince
 	}
 	return "", time.Time{}
 }
 
-// unreachable says that a leader can't be reached, if so. Then it searches for a new one: an idle process
+// leaderUnreachableReason says that a leader can't be reached, if so. Then it searches for a new one: an idle process
 // would not notice the change otherwise.
-func (h *health) unreachable(leader shardrpc.NodeID, node shardrpc.Node) (string, time.Time) {
+func (h *health) leaderUnreachableReason(leader shardrpc.NodeID, node shardrpc.Node) (string, time.Time) {
 	if c, remote := node.(interface{ Down() time.Time }); remote {
 		if since := c.Down(); !since.IsZero() {
 			h.directory.Refresh()
@@ -183,18 +183,18 @@ func (h *health) unreachable(leader shardrpc.NodeID, node shardrpc.Node) (string
 	return "", time.Time{}
 }
 
-// behind says what the replica here lacks of its shard; "": nothing, or there is none.
-func behind(own *shardrpc.ShardStatus) string {
-	if own == nil {
+// replicaLagReason says what the replica here lacks of its shard; "": nothing, or there is none.
+func replicaLagReason(local *shardrpc.ShardStatus) string {
+	if local == nil {
 		return ""
 	}
-	switch lag := diagnose.Lag(own.CommitIndex, own.AppliedIndex); {
-	case own.Rebuilding:
+	switch lag := diagnose.Lag(local.CommitIndex, local.AppliedIndex); {
+	case local.Rebuilding:
 		return "the local replica is being rebuilt from the other replicas and cannot vote yet"
-	case own.CommitIndex == 0:
+	case local.CommitIndex == 0:
 		return "the local replica has not received the commit index from the leader yet"
 	case lag > diagnose.FarBehind:
-		return fmt.Sprintf("the local replica has not yet applied %d of %d log entries", lag, own.CommitIndex)
+		return fmt.Sprintf("the local replica has not yet applied %d of %d log entries", lag, local.CommitIndex)
 	}
 	return ""
 }

@@ -24,8 +24,8 @@ type statusNode struct {
 
 func (n statusNode) Status(context.Context) (shardrpc.Status, error) { return n.status, nil }
 
-// leads is node b as the leader of a shard.
-var leads = statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{{Leader: "b", Ready: true}}}}
+// leaderNode is node b as the leader of a shard.
+var leaderNode = statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{{Leader: "b", Ready: true}}}}
 
 // TestReady shows which replicas make a process not ready in the strict sense, and the
 // reasons given.
@@ -50,7 +50,7 @@ func TestReady(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
 			defer directory.Close()
-			h := &health{shards: 1, self: "a", directory: directory, node: statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{tc.status}}}}
+			h := &health{shardCount: 1, self: "a", directory: directory, node: statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{tc.status}}}}
 			got := h.Ready(t.Context(), true)
 			if got.Ready != (tc.missing == "") || got.Shards[0].Ready != got.Ready || !strings.Contains(got.Shards[0].Missing, tc.missing) {
 				t.Errorf("%+v, want %q missing", got, tc.missing)
@@ -68,7 +68,7 @@ func TestReadyForRequests(t *testing.T) {
 	fine := shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 900}
 	lags := shardrpc.ShardStatus{Leader: "b", CommitIndex: 9000}
 	lost := shardrpc.ShardStatus{LeaderSince: time.Now(), CommitIndex: 900, AppliedIndex: 900}
-	gone := shardrpc.ShardStatus{LeaderSince: time.Now().Add(-2 * longElection)}
+	gone := shardrpc.ShardStatus{LeaderSince: time.Now().Add(-2 * maxElectionTime)}
 	type step struct {
 		shards       [2]shardrpc.ShardStatus
 		want, strict bool
@@ -86,7 +86,7 @@ func TestReadyForRequests(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 2})
 			defer directory.Close()
-			h := &health{shards: 2, self: "a", directory: directory}
+			h := &health{shardCount: 2, self: "a", directory: directory}
 			for i, s := range steps {
 				h.node = statusNode{status: shardrpc.Status{Shards: s.shards[:]}}
 				if got, strict := h.Ready(t.Context(), false), h.Ready(t.Context(), true); got.Ready != s.want || strict.Ready != s.strict {
@@ -97,38 +97,38 @@ func TestReadyForRequests(t *testing.T) {
 	}
 }
 
-// TestReadySinceStays: the start of an outage does not change while it lasts.
-func TestReadySinceStays(t *testing.T) {
+// TestOutageStartIsStable: the start of an outage does not change while it lasts.
+func TestOutageStartIsStable(t *testing.T) {
 	node := &statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{{Leader: "b", CommitIndex: 9000}}}}
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
 	defer directory.Close()
-	h := &health{shards: 1, self: "a", node: node, directory: directory}
+	h := &health{shardCount: 1, self: "a", node: node, directory: directory}
 	first := h.Ready(t.Context(), true).Shards[0].Since
-	h.since[0] = h.since[0].Add(-time.Minute)
+	h.notReadySince[0] = h.notReadySince[0].Add(-time.Minute)
 	if second := h.Ready(t.Context(), true).Shards[0].Since; second != first-60_000 {
 		t.Errorf("since %v, want a minute before %v", second, first)
 	}
 	node.status.Shards[0].AppliedIndex = 9000
-	if !h.Ready(t.Context(), true).Ready || len(h.since) != 0 {
+	if !h.Ready(t.Context(), true).Ready || len(h.notReadySince) != 0 {
 		t.Error("a replica that has caught up is not ready")
 	}
 }
 
-// TestReadyDatesAnOutageLikeRequests: a probe and a failed request report the
+// TestProbeAndRequestsReportSameOutageStart: a probe and a failed request report the
 // same start of an outage, whichever noticed it first.
-func TestReadyDatesAnOutageLikeRequests(t *testing.T) {
-	heard := time.Now().Add(-time.Minute) // when the replica here lost its leader
+func TestProbeAndRequestsReportSameOutageStart(t *testing.T) {
+	leaderLostAt := time.Now().Add(-time.Minute) // when the replica here lost its leader
 	for name, failed := range map[string]time.Time{
-		"the connection broke first":   heard.Add(-time.Second),
-		"the replica noticed first":    heard.Add(time.Second),
+		"the connection broke first":   leaderLostAt.Add(-time.Second),
+		"the replica noticed first":    leaderLostAt.Add(time.Second),
 		"no request has failed so far": {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{
-				Shards: 1, Leaderless: func(allocator.ShardID) time.Time { return heard },
+				Shards: 1, Leaderless: func(allocator.ShardID) time.Time { return leaderLostAt },
 			})
 			defer directory.Close()
-			want := heard
+			want := leaderLostAt
 			if !failed.IsZero() {
 				directory.Failed(0, shardrpc.ReasonUnreachable, failed)
 				if failed.Before(want) {
@@ -138,8 +138,8 @@ func TestReadyDatesAnOutageLikeRequests(t *testing.T) {
 					t.Errorf("requests say since %v, want %v", since, want)
 				}
 			}
-			status := shardrpc.Status{Shards: []shardrpc.ShardStatus{{LeaderSince: heard}}}
-			h := &health{shards: 1, self: "a", directory: directory, node: statusNode{status: status}}
+			status := shardrpc.Status{Shards: []shardrpc.ShardStatus{{LeaderSince: leaderLostAt}}}
+			h := &health{shardCount: 1, self: "a", directory: directory, node: statusNode{status: status}}
 			if got := h.Ready(t.Context(), true).Shards[0].Since; got != api.TimeOf(want) {
 				t.Errorf("the probe says since %v, want %v", got, want)
 			}
@@ -151,7 +151,7 @@ func TestReadyDatesAnOutageLikeRequests(t *testing.T) {
 func TestReadyWithoutReplica(t *testing.T) {
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
 	defer directory.Close()
-	h := &health{shards: 1, directory: directory}
+	h := &health{shardCount: 1, directory: directory}
 	if h.Ready(t.Context(), true).Ready {
 		t.Error("ready without a leader")
 	}
@@ -160,7 +160,7 @@ func TestReadyWithoutReplica(t *testing.T) {
 	if !h.Ready(t.Context(), false).Ready || h.Ready(t.Context(), true).Ready {
 		t.Error("a leader that has lost its majority is believed without being asked, and nowhere else")
 	}
-	directory.SetMember("b", leads)
+	directory.SetMember("b", leaderNode)
 	directory.Learn(0, "b")
 	if got := h.Ready(t.Context(), true); !got.Ready {
 		t.Errorf("not ready with a leader: %+v", got)
@@ -179,9 +179,9 @@ type downNode struct {
 
 func (n downNode) Down() time.Time { return n.since }
 
-// TestReadyNeedsALeaderThatCanBeReached: an idle router has no failed request that would tell it
+// TestReadyRequiresReachableLeader: an idle router has no failed request that would tell it
 // that the leader is gone, and a replica notices only when an election is due.
-func TestReadyNeedsALeaderThatCanBeReached(t *testing.T) {
+func TestReadyRequiresReachableLeader(t *testing.T) {
 	follower := statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{{Leader: "b", CommitIndex: 1, AppliedIndex: 1}}}}
 	for name, own := range map[string]shardrpc.Node{"router": nil, "node": follower} {
 		t.Run(name, func(t *testing.T) {
@@ -190,12 +190,12 @@ func TestReadyNeedsALeaderThatCanBeReached(t *testing.T) {
 			since := time.UnixMilli(1_700_000_000_000)
 			directory.SetMember("b", downNode{since: since})
 			directory.Learn(0, "b")
-			h := &health{shards: 1, self: "a", node: own, directory: directory}
+			h := &health{shardCount: 1, self: "a", node: own, directory: directory}
 			got := h.Ready(t.Context(), true)
 			if got.Ready || !strings.Contains(got.Shards[0].Missing, "the last known leader, node b, is unreachable") || got.Shards[0].Since != api.TimeOf(since) {
 				t.Errorf("%+v", got)
 			}
-			directory.SetMember("b", downNode{statusNode: leads})
+			directory.SetMember("b", downNode{statusNode: leaderNode})
 			directory.Learn(0, "b")
 			if got := h.Ready(t.Context(), true); !got.Ready {
 				t.Errorf("%+v", got)
@@ -204,18 +204,18 @@ func TestReadyNeedsALeaderThatCanBeReached(t *testing.T) {
 	}
 }
 
-// TestGate sends requests before and after open.
-func TestGate(t *testing.T) {
-	g := new(gate)
-	ask := func(path string) *httptest.ResponseRecorder {
+// TestReadinessGate sends requests before and after open.
+func TestReadinessGate(t *testing.T) {
+	g := new(readinessGate)
+	get := func(path string) *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
 		g.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
 		return w
 	}
-	if w := ask("/livez"); w.Code != http.StatusOK {
+	if w := get("/livez"); w.Code != http.StatusOK {
 		t.Errorf("/livez: %d", w.Code)
 	}
-	w := ask("/readyz")
+	w := get("/readyz")
 	var p api.Problem
 	if err := json.Unmarshal(w.Body.Bytes(), &p); err != nil || w.Code != http.StatusServiceUnavailable {
 		t.Fatalf("/readyz: %d %s, %v", w.Code, w.Body, err)
@@ -224,7 +224,7 @@ func TestGate(t *testing.T) {
 		t.Errorf("the problem is %+v", p)
 	}
 	g.open(http.NotFoundHandler())
-	if w := ask("/readyz"); w.Code != http.StatusNotFound {
+	if w := get("/readyz"); w.Code != http.StatusNotFound {
 		t.Errorf("behind the open gate: %d", w.Code)
 	}
 }

@@ -48,28 +48,28 @@ const (
 // returned.
 type httpServer struct {
 	name     string
-	gate     *gate // answers "not ready" until it is opened
+	gate     *readinessGate // answers "not ready" until it is opened
 	server   eventloop.Server
 	listener net.Listener
 	failed   chan error // receives the error if serving ends before stop
 }
 
 // newDataServer makes the server of the data port.
-func newDataServer(l net.Listener, by *security) *httpServer {
-	g := new(gate)
-	server := limitedServer(g, dataWriteTimeout, by.log)
+func newDataServer(l net.Listener, sec *portSecurity) *httpServer {
+	g := new(readinessGate)
+	server := newServerWithLimits(g, dataWriteTimeout, sec.log)
 	const name = "http"
-	secure := func(l net.Listener) net.Listener { return by.http(name, l) }
+	secure := func(l net.Listener) net.Listener { return sec.wrapHTTPListener(name, l) }
 	return &httpServer{name: name, gate: g, server: eventloop.New(server, maxDataConns, secure), listener: l, failed: make(chan error, 1)}
 }
 
-func newOpsServer(l net.Listener, by *security) *httpServer {
-	g := new(gate)
-	server := limitedServer(g, opsWriteTimeout, by.log)
-	return &httpServer{name: "ops", gate: g, server: server, listener: by.http("ops", netutil.LimitListener(l, maxOpsConns)), failed: make(chan error, 1)}
+func newOpsServer(l net.Listener, sec *portSecurity) *httpServer {
+	g := new(readinessGate)
+	server := newServerWithLimits(g, opsWriteTimeout, sec.log)
+	return &httpServer{name: "ops", gate: g, server: server, listener: sec.wrapHTTPListener("ops", netutil.LimitListener(l, maxOpsConns)), failed: make(chan error, 1)}
 }
 
-func limitedServer(h http.Handler, writeTimeout time.Duration, log *slog.Logger) *http.Server {
+func newServerWithLimits(h http.Handler, writeTimeout time.Duration, log *slog.Logger) *http.Server {
 	return &http.Server{
 		Handler:           h,
 		ReadHeaderTimeout: readHeaderTimeout,

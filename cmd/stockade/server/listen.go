@@ -19,12 +19,12 @@ func listen(ctx context.Context, name, addr string) (net.Listener, error) {
 	var config net.ListenConfig
 	l, err := config.Listen(ctx, "tcp", addr)
 	if err != nil {
-		return nil, cannotListen(name, addr, err)
+		return nil, listenError(name, addr, err)
 	}
 	return l, nil
 }
 
-func cannotListen(name, addr string, err error) error {
+func listenError(name, addr string, err error) error {
 	advice := "check the address"
 	switch {
 	case platform.PortTaken(err):
@@ -38,7 +38,7 @@ func cannotListen(name, addr string, err error) error {
 }
 
 // PortAbove adds by to the port of an address; port 0 stays 0.
-func PortAbove(addr string, by int) (string, error) {
+func PortAbove(addr string, delta int) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return "", fmt.Errorf("parse address %s: %w", addr, err)
@@ -48,37 +48,37 @@ func PortAbove(addr string, by int) (string, error) {
 		return "", fmt.Errorf("parse address %s: %w", addr, err)
 	}
 	if number != 0 {
-		number += by
+		number += delta
 	}
 	return net.JoinHostPort(host, strconv.Itoa(number)), nil
 }
 
-// advertised is where others reach a listener: at the host name that was wanted, because a certificate may have no
+// advertisedAddr is where others reach a listener: at the host name that was wanted, because a certificate may have no
 // other; else at its address or, if that is all of this machine's, at the private one, as the gossip does.
-func advertised(listens, wanted string) (string, error) {
-	host, port, err := net.SplitHostPort(listens)
-	if name, _, _ := net.SplitHostPort(wanted); name != "" && net.ParseIP(name) == nil {
+func advertisedAddr(listenAddr, configured string) (string, error) {
+	host, port, err := net.SplitHostPort(listenAddr)
+	if name, _, _ := net.SplitHostPort(configured); name != "" && net.ParseIP(name) == nil {
 		return net.JoinHostPort(name, port), err
 	}
 	if err != nil || !net.ParseIP(host).IsUnspecified() {
-		return listens, err
+		return listenAddr, err
 	}
-	own, err := sockaddr.GetPrivateIP()
-	if err == nil && own == "" {
-		own, err = sockaddr.GetPublicIP()
+	ip, err := sockaddr.GetPrivateIP()
+	if err == nil && ip == "" {
+		ip, err = sockaddr.GetPublicIP()
 	}
 	if err != nil {
-		return "", fmt.Errorf("cannot find a local address to advertise in place of %s (set --http-advertise and --ops-advertise): %w", listens, err)
+		return "", fmt.Errorf("cannot find a local address to advertise in place of %s (set --http-advertise and --ops-advertise): %w", listenAddr, err)
 	}
-	if own == "" {
-		own = "127.0.0.1" // a machine without a network address is only reached locally
+	if ip == "" {
+		ip = "127.0.0.1" // a machine without a network address is only reached locally
 	}
-	return net.JoinHostPort(own, port), nil
+	return net.JoinHostPort(ip, port), nil
 }
 
-// checkReach refuses addresses that other machines can reach, unless there are
+// checkExposure refuses addresses that other machines can reach, unless there are
 // certificates: everybody who reaches a port could sell and administer.
-func checkReach(s settings.Values, names ...string) error {
+func checkExposure(s settings.Values, names ...string) error {
 	if s.Yes("insecure") || s.Text("certs") != "" {
 		return nil
 	}

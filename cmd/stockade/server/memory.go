@@ -14,46 +14,46 @@ import (
 )
 
 const (
-	// mayLive is the part of Go's memory limit that may live. The rest is for garbage, and for copies: while a
+	// maxLiveHeapRatio is the part of Go's memory limit that may live. The rest is for garbage, and for copies: while a
 	// snapshot or backup is taken, what changes is kept twice.
-	mayLive = 0.65
-	// roomAgain is the part used of that from which new reservations are taken again.
-	roomAgain = 0.95
+	maxLiveHeapRatio = 0.65
+	// resumeRatio is the part used of that from which new reservations are taken again.
+	resumeRatio = 0.95
 
-	memoryInterval = time.Second
-	// collectInterval is how often garbage is collected while memory is full: what has ended counts until then, and
+	memorySampleInterval = time.Second
+	// forcedGCInterval is how often garbage is collected while memory is full: what has ended counts until then, and
 	// a process that refuses makes little garbage.
-	collectInterval = 10 * time.Second
+	forcedGCInterval = 10 * time.Second
 )
 
-// limitMemory has Go collect garbage in time for the memory of the container or machine, a tenth of which is left to
+// setMemoryLimit has Go collect garbage in time for the memory of the container or machine, a tenth of which is left to
 // others. It respects a GOMEMLIMIT set by the user.
-func limitMemory(log *slog.Logger) {
+func setMemoryLimit(log *slog.Logger) {
 	if _, err := memlimit.Set(memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))); err != nil {
 		log.Warn("cannot determine the available memory; set GOMEMLIMIT", "error", err)
 	}
 }
 
-// memory follows how much of the memory is used. Only what was alive after the last garbage collection counts: the heap
+// memoryMonitor follows how much of the memory is used. Only what was alive after the last garbage collection counts: the heap
 // grows to twice as much before each one.
-type memory struct {
-	used atomic.Uint64 // bits of a float64; see Used
+type memoryMonitor struct {
+	usedBits atomic.Uint64 // bits of a float64; see Used
 }
 
 // Used is the part used of what may live; at least 1 until there is room for more again.
-func (m *memory) Used() float64 { return math.Float64frombits(m.used.Load()) }
+func (m *memoryMonitor) Used() float64 { return math.Float64frombits(m.usedBits.Load()) }
 
-// watch follows until ctx ends.
-func (m *memory) watch(ctx context.Context) {
-	tick := time.NewTicker(memoryInterval)
+// run follows until ctx ends.
+func (m *memoryMonitor) run(ctx context.Context) {
+	tick := time.NewTicker(memorySampleInterval)
 	defer tick.Stop()
 	var collected time.Time
 	for {
-		if m.Used() >= 1 && time.Since(collected) >= collectInterval {
+		if m.Used() >= 1 && time.Since(collected) >= forcedGCInterval {
 			runtime.GC()
 			collected = time.Now()
 		}
-		m.note(usedMemory())
+		m.record(liveHeapUsage())
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -62,17 +62,17 @@ func (m *memory) watch(ctx context.Context) {
 	}
 }
 
-// note takes the part that is used now. Once it is full it stays so until there is some room, and not just a little.
-func (m *memory) note(used float64) {
-	if m.Used() >= 1 && used >= roomAgain {
+// record takes the part that is used now. Once it is full it stays so until there is some room, and not just a little.
+func (m *memoryMonitor) record(used float64) {
+	if m.Used() >= 1 && used >= resumeRatio {
 		used = max(used, 1)
 	}
-	m.used.Store(math.Float64bits(used))
+	m.usedBits.Store(math.Float64bits(used))
 }
 
-// usedMemory is the part used of what may live.
-func usedMemory() float64 {
+// liveHeapUsage is the part used of what may live.
+func liveHeapUsage() float64 {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}} // after the last collection
 	metrics.Read(live)
-	return float64(live[0].Value.Uint64()) / (mayLive * float64(debug.SetMemoryLimit(-1)))
+	return float64(live[0].Value.Uint64()) / (maxLiveHeapRatio * float64(debug.SetMemoryLimit(-1)))
 }

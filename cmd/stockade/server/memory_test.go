@@ -12,23 +12,23 @@ func TestMemoryLimit(t *testing.T) {
 	before := debug.SetMemoryLimit(math.MaxInt64)
 	defer debug.SetMemoryLimit(before)
 	t.Setenv("GOMEMLIMIT", "1GiB") // Go has read it
-	if limitMemory(slog.New(slog.DiscardHandler)); debug.SetMemoryLimit(-1) != math.MaxInt64 {
+	if setMemoryLimit(slog.New(slog.DiscardHandler)); debug.SetMemoryLimit(-1) != math.MaxInt64 {
 		t.Errorf("the user's limit was replaced by %d", debug.SetMemoryLimit(-1))
 	}
 	t.Setenv("GOMEMLIMIT", "")
-	if limitMemory(slog.New(slog.DiscardHandler)); debug.SetMemoryLimit(-1) > 1<<50 {
+	if setMemoryLimit(slog.New(slog.DiscardHandler)); debug.SetMemoryLimit(-1) > 1<<50 {
 		t.Errorf("the limit is %d", debug.SetMemoryLimit(-1))
 	}
 }
 
 // Once memory is full it takes some room, and not just a little, to make an end of that.
 func TestFullMemoryDoesNotFlap(t *testing.T) {
-	var m memory
+	var m memoryMonitor
 	for _, step := range []struct {
 		used float64
 		full bool
 	}{{0.99, false}, {1.01, true}, {0.99, true}, {0.96, true}, {0.94, false}, {0.99, false}} {
-		if m.note(step.used); (m.Used() >= 1) != step.full {
+		if m.record(step.used); (m.Used() >= 1) != step.full {
 			t.Errorf("at %.2f: %.2f is used, want it full: %v", step.used, m.Used(), step.full)
 		}
 	}

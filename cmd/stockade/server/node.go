@@ -24,7 +24,7 @@ func RunNode(ctx context.Context, load Loader, version string, log io.Writer) er
 	}
 	platform.AllowLateWakeups(s.Span("timer-slack"))
 	p := New(s, version, log)
-	stop := p.onHangup(load)
+	stop := p.reloadOnSIGHUP(load)
 	defer stop()
 	var id string // once it is ready
 	err = p.Run(ctx, func(ctx context.Context) error {
@@ -54,56 +54,56 @@ func (p *Process) OpenNode(ctx context.Context, s settings.Values) (*Service, er
 	if err != nil {
 		return nil, err
 	}
-	if s, err = withPeer(s, cfg); err != nil {
+	if s, err = withDefaultPeerAddr(s, cfg); err != nil {
 		return nil, err
 	}
-	if err := checkReach(s, "http", "ops", "peer"); err != nil {
+	if err := checkExposure(s, "http", "ops", "peer"); err != nil {
 		return nil, err
 	}
-	own, err := openCerts(s)
+	tlsCerts, err := openCerts(s)
 	if err != nil {
 		return nil, err
 	}
 	if cfg.NodeID == "" {
 		return nil, fmt.Errorf("data directory %s is new, so the node requires a permanent ID: set --id ID", cfg.DataDir)
 	}
-	talk, err := nodeGossip(s, cfg)
+	gossipSvc, err := newNodeGossip(s, cfg)
 	if err != nil {
 		return nil, err
 	}
-	if talk != nil && s.Text("join") != "" {
-		cfg.Find = talk.findNodes
+	if gossipSvc != nil && s.Text("join") != "" {
+		cfg.Find = gossipSvc.findNodes
 	}
-	service, err := p.open(ctx, Addresses{HTTP: s.Text("http"), Ops: s.Text("ops"), Peer: s.Text("peer")}, own)
+	service, err := p.openService(ctx, Addresses{HTTP: s.Text("http"), Ops: s.Text("ops"), Peer: s.Text("peer")}, tlsCerts)
 	if err != nil {
 		return nil, err
 	}
 	cfg.Traces = trace.New(s.Text("otlp"), string(cfg.NodeID), p.version, p.Log)
-	service.gossip, service.config = talk, cfg
+	service.gossip, service.config = gossipSvc, cfg
 	return service, nil
 }
 
-func nodeGossip(s settings.Values, cfg shard.Config) (*gossipService, error) {
-	def, err := gossipBeside(s.Text("peer"))
+func newNodeGossip(s settings.Values, cfg shard.Config) (*gossipService, error) {
+	defaultAddr, err := defaultGossipAddr(s.Text("peer"))
 	if err != nil {
 		return nil, err
 	}
-	g, err := gossipOf(s, def)
+	g, err := newGossipService(s, defaultAddr)
 	if err != nil || g == nil {
 		return nil, err
 	}
 	for _, p := range cfg.Initial {
-		if p.Addr == g.listen {
-			return nil, fmt.Errorf("the gossip address %s conflicts with the peer address of node %s: choose another address with --gossip ADDR", g.listen, p.ID)
+		if p.Addr == g.listenAddr {
+			return nil, fmt.Errorf("the gossip address %s conflicts with the peer address of node %s: choose another address with --gossip ADDR", g.listenAddr, p.ID)
 		}
 	}
 	return g, nil
 }
 
-// withPeer fills in a missing peer address: the one at which the other nodes
+// withDefaultPeerAddr fills in a missing peer address: the one at which the other nodes
 // look for this node. It is in the list of initial nodes or, at a later start,
 // in the data directory.
-func withPeer(s settings.Values, cfg shard.Config) (settings.Values, error) {
+func withDefaultPeerAddr(s settings.Values, cfg shard.Config) (settings.Values, error) {
 	if s.Given("peer") {
 		return s, nil
 	}

@@ -16,13 +16,13 @@ import (
 	"stockade/cmd/stockade/settings"
 )
 
-// readyPoll is how often a starting process checks whether it is ready. Each time it may ask all nodes, which
+// readyPollInterval is how often a starting process checks whether it is ready. Each time it may ask all nodes, which
 // have enough to do when a shard without a leader has many routers wait.
-const readyPoll = 100 * time.Millisecond
+const readyPollInterval = 100 * time.Millisecond
 
-// noticeTime is how long a process goes on with requests after /readyz has begun to say no, if anybody asked
+// loadBalancerDelay is how long a process goes on with requests after /readyz has begun to say no, if anybody asked
 // there. HAProxy with our configuration needs up to four seconds, Kubernetes about two to tell all its machines.
-const noticeTime = 5 * time.Second
+const loadBalancerDelay = 5 * time.Second
 
 // ErrLogged marks an error that the log has already.
 var ErrLogged = errors.New("logged")
@@ -34,7 +34,7 @@ type Process struct {
 	settings settings.Values
 	version  string
 	failures chan error // receives the error after which a service can't go on
-	memory   memory
+	memory   memoryMonitor
 
 	mu       sync.Mutex // held while services stop, and by Hold
 	services []*Service
@@ -57,19 +57,19 @@ func New(s settings.Values, version string, w io.Writer) *Process {
 // when ctx ends, when one of them fails, or when start or whenReady fails. Only
 // the end of ctx is no error.
 func (p *Process) Run(ctx context.Context, start, whenReady func(context.Context) error) error {
-	if err := p.forgetAddresses(); err != nil {
+	if err := p.removeAddressFile(); err != nil {
 		return err
 	}
-	limitMemory(p.Log)
-	go p.memory.watch(ctx)
-	err := p.untilEnd(ctx, start, whenReady)
+	setMemoryLimit(p.Log)
+	go p.memory.run(ctx)
+	err := p.startAndWait(ctx, start, whenReady)
 	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
 		_ = p.stop() // the first error matters more
 		return err
 	}
 	// ctx may have ended during the start.
 	p.Log.Info("stopping")
-	p.leave()
+	p.waitForLoadBalancers()
 	if err := p.stop(); err != nil {
 		return fmt.Errorf("shut down: %w", err)
 	}
@@ -77,8 +77,8 @@ func (p *Process) Run(ctx context.Context, start, whenReady func(context.Context
 	return nil
 }
 
-// untilEnd is Run without stopping the services.
-func (p *Process) untilEnd(ctx context.Context, start, whenReady func(context.Context) error) error {
+// startAndWait is Run without stopping the services.
+func (p *Process) startAndWait(ctx context.Context, start, whenReady func(context.Context) error) error {
 	// The start ends early when a service fails or a stop is asked for.
 	starting, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -92,20 +92,20 @@ func (p *Process) untilEnd(ctx context.Context, start, whenReady func(context.Co
 	case err := <-p.failures:
 		cancel(err)
 		// The start has to be over before the services are stopped.
-		return errors.Join(p.fatal(err), <-started)
+		return errors.Join(p.logFatal(err), <-started)
 	}
-	go fitProcessors(ctx)
+	go tuneGOMAXPROCS(ctx)
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
 	case err := <-p.failures:
-		return p.fatal(err)
+		return p.logFatal(err)
 	}
 }
 
-// fatal logs why the process ends: operators of a running service look at its
+// logFatal logs why the process ends: operators of a running service look at its
 // log.
-func (p *Process) fatal(err error) error {
+func (p *Process) logFatal(err error) error {
 	p.Log.Error("fatal error: " + WithOwner(err).Error())
 	return errors.Join(ErrLogged, err)
 }
@@ -115,21 +115,21 @@ func (p *Process) start(ctx context.Context, start, whenReady func(context.Conte
 	if err := start(ctx); err != nil {
 		return err
 	}
-	if err := retry(ctx, readyPoll, func() error { return p.missing(ctx) }, func(err error) { p.Log.Info("waiting", "for", err) }); err != nil {
+	if err := retry(ctx, readyPollInterval, func() error { return p.checkReady(ctx) }, func(err error) { p.Log.Info("waiting", "for", err) }); err != nil {
 		return err
 	}
 	if err := whenReady(ctx); err != nil {
 		return err
 	}
-	p.notify(daemon.SdNotifyReady)
+	p.notifySystemd(daemon.SdNotifyReady)
 	if path := p.settings.Text("addr-file"); path != "" {
-		return p.services[0].Addresses.write(path)
+		return p.services[0].Addresses.writeFile(path)
 	}
 	return nil
 }
 
-// missing is an error that says what the first service that is not ready waits for.
-func (p *Process) missing(ctx context.Context) error {
+// checkReady is an error that says what the first service that is not ready waits for.
+func (p *Process) checkReady(ctx context.Context) error {
 	for _, s := range p.services {
 		state := s.health.Ready(ctx, true)
 		for _, shard := range state.Shards {
@@ -141,31 +141,31 @@ func (p *Process) missing(ctx context.Context) error {
 	return nil
 }
 
-// notify tells systemd, if it asked to be told (Type=notify).
-func (p *Process) notify(state string) {
+// notifySystemd tells systemd, if it asked to be told (Type=notify).
+func (p *Process) notifySystemd(state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
 		p.Log.Warn("cannot notify systemd", "state", state, "error", err)
 	}
 }
 
-// leave returns when load balancers have noticed that this process wants no more requests.
-func (p *Process) leave() {
+// waitForLoadBalancers returns when load balancers have noticed that this process wants no more requests.
+func (p *Process) waitForLoadBalancers() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.depart() {
-		p.Log.Info("still accepting requests while load balancers detect that /readyz is failing", "for", noticeTime)
-		time.Sleep(noticeTime)
+	if p.markAllStopping() {
+		p.Log.Info("still accepting requests while load balancers detect that /readyz is failing", "for", loadBalancerDelay)
+		time.Sleep(loadBalancerDelay)
 	}
 }
 
-// depart has /readyz say no, and reports whether load balancers need time to notice. For dev they don't: it is the
+// markAllStopping has /readyz say no, and reports whether load balancers need time to notice. For dev they don't: it is the
 // whole cluster, so that nobody else could take the requests. p.mu is held.
-func (p *Process) depart() (balanced bool) {
+func (p *Process) markAllStopping() (behindLoadBalancer bool) {
 	for _, s := range p.services {
-		balanced = s.leave() || balanced
+		behindLoadBalancer = s.markStopping() || behindLoadBalancer
 	}
 	_, dev := p.settings["nodes"]
-	return balanced && !dev
+	return behindLoadBalancer && !dev
 }
 
 func (p *Process) stop() error {
@@ -173,15 +173,15 @@ func (p *Process) stop() error {
 	defer cancel()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.notify(daemon.SdNotifyStopping)
+	p.notifySystemd(daemon.SdNotifyStopping)
 	if len(p.services) > 1 && !p.settings.Given("log-level") {
 		// The nodes of dev would warn that the others are gone.
 		p.level.Set(slog.LevelError)
 	}
-	return errors.Join(p.all(ctx, (*Service).drain), p.all(ctx, (*Service).close))
+	return errors.Join(p.runOnAllServices(ctx, (*Service).drain), p.runOnAllServices(ctx, (*Service).close))
 }
 
-func (p *Process) all(ctx context.Context, step func(*Service, context.Context) error) error {
+func (p *Process) runOnAllServices(ctx context.Context, step func(*Service, context.Context) error) error {
 	var running sync.WaitGroup
 	errs := make([]error, len(p.services))
 	for i, s := range p.services {
@@ -191,9 +191,9 @@ func (p *Process) all(ctx context.Context, step func(*Service, context.Context) 
 	return errors.Join(errs...)
 }
 
-// forgetAddresses removes the address file of an earlier run: a reader that
+// removeAddressFile removes the address file of an earlier run: a reader that
 // waits for the new one must not find the old.
-func (p *Process) forgetAddresses() error {
+func (p *Process) removeAddressFile() error {
 	path := p.settings.Text("addr-file")
 	if path == "" {
 		return nil
@@ -217,8 +217,8 @@ func (p *Process) Hold(change func() error) error {
 // Kill ends a service at once: nothing is finished, and no leadership handed over.
 func (p *Process) Kill(s *Service) {
 	p.services = slices.DeleteFunc(p.services, func(other *Service) bool { return other == s })
-	over, cancel := context.WithCancel(context.Background())
+	canceled, cancel := context.WithCancel(context.Background())
 	cancel()
-	_ = s.drain(over) // that requests are cut off is the point
-	_ = s.close(over)
+	_ = s.drain(canceled) // that requests are cut off is the point
+	_ = s.close(canceled)
 }

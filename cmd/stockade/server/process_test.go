@@ -18,10 +18,10 @@ import (
 	"stockade/cmd/stockade/settings"
 )
 
-// bareService is a service with HTTP servers and nothing behind them.
-func bareService(t *testing.T, p *Process) *Service {
+// newServiceWithoutBackend is a service with HTTP servers and nothing behind them.
+func newServiceWithoutBackend(t *testing.T, p *Process) *Service {
 	t.Helper()
-	s, err := p.open(t.Context(), Addresses{HTTP: "127.0.0.1:0", Ops: "127.0.0.1:0"}, nil)
+	s, err := p.openService(t.Context(), Addresses{HTTP: "127.0.0.1:0", Ops: "127.0.0.1:0"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,16 +47,16 @@ func nodeSettings(t *testing.T, args ...string) settings.Values {
 // TestGossipWithoutKeys: the advice fits the other settings.
 func TestGossipWithoutKeys(t *testing.T) {
 	for says, args := range map[string][]string{"/c/gossip-keys is missing": {"--certs", "/c"}, "pass --insecure": nil} {
-		_, err := gossipOf(nodeSettings(t, append(args, "--gossip", "10.0.0.1:8403")...), "")
+		_, err := newGossipService(nodeSettings(t, append(args, "--gossip", "10.0.0.1:8403")...), "")
 		if err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("with %q: %v", args, err)
 		}
 	}
 }
 
-// TestFatal lets a running service fail: the process logs one line, stops the
+// TestServiceFailureStopsProcess lets a running service fail: the process logs one line, stops the
 // service and returns an error that is not printed again.
-func TestFatal(t *testing.T) {
+func TestServiceFailureStopsProcess(t *testing.T) {
 	for _, when := range []string{"running", "starting"} {
 		t.Run(when, func(t *testing.T) {
 			var log strings.Builder
@@ -64,9 +64,9 @@ func TestFatal(t *testing.T) {
 			broken := make(chan error, 1)
 			closed := false
 			start := func(ctx context.Context) error {
-				s := bareService(t, v)
-				s.closeParts = func(context.Context) error { closed = true; return nil }
-				go s.forward(broken)
+				s := newServiceWithoutBackend(t, v)
+				s.closeBackend = func(context.Context) error { closed = true; return nil }
+				go s.forwardFailure(broken)
 				if when == "starting" {
 					broken <- io.ErrShortWrite
 					<-ctx.Done() // the start is canceled
@@ -91,15 +91,15 @@ func TestFatal(t *testing.T) {
 // administration port closes last.
 func TestStopOrder(t *testing.T) {
 	v := New(nodeSettings(t), "test", io.Discard)
-	s := bareService(t, v)
+	s := newServiceWithoutBackend(t, v)
 	var inFlight, ready int
-	s.closeParts = func(context.Context) error {
+	s.closeBackend = func(context.Context) error {
 		_, err := http.Get("http://" + s.Addresses.HTTP + "/")
 		if err == nil {
 			t.Error("the selling port still takes connections")
 		}
-		answer, err := http.Get("http://" + s.Addresses.Ops + "/livez")
-		if err != nil || answer.StatusCode != http.StatusOK {
+		response, err := http.Get("http://" + s.Addresses.Ops + "/livez")
+		if err != nil || response.StatusCode != http.StatusOK {
 			t.Errorf("the administration port is gone already: %v", err)
 		}
 		if s.health.Ready(t.Context(), true).Ready {
@@ -116,17 +116,17 @@ func TestStopOrder(t *testing.T) {
 	}))
 	done := make(chan int)
 	go func() {
-		answer, err := http.Get("http://" + s.Addresses.HTTP + "/")
+		response, err := http.Get("http://" + s.Addresses.HTTP + "/")
 		if err != nil {
 			done <- 0
 			return
 		}
-		done <- answer.StatusCode
+		done <- response.StatusCode
 	}()
 	<-entered
 	stopped := make(chan error)
 	go func() { stopped <- errors.Join(s.drain(t.Context()), s.close(t.Context())) }()
-	<-s.stopped
+	<-s.stopping
 	close(leave)
 	if inFlight = <-done; inFlight != http.StatusNoContent {
 		t.Errorf("the request under way got %d", inFlight)
@@ -139,38 +139,38 @@ func TestStopOrder(t *testing.T) {
 	}
 }
 
-// TestLeave: after the process has said that it wants no more requests it answers those that still come, and has
+// TestStoppingServiceStillResponds: after the process has said that it wants no more requests it answers those that still come, and has
 // their clients go elsewhere. Only a load balancer needs time to notice.
-func TestLeave(t *testing.T) {
-	s := bareService(t, New(nodeSettings(t), "test", io.Discard))
+func TestStoppingServiceStillResponds(t *testing.T) {
+	s := newServiceWithoutBackend(t, New(nodeSettings(t), "test", io.Discard))
 	s.data.gate.open(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	if s.leave() {
+	if s.markStopping() {
 		t.Error("a load balancer is assumed, and nobody has asked")
 	}
 	s.health.Balanced()
-	if !s.leave() {
+	if !s.markStopping() {
 		t.Error("a load balancer would not notice")
 	}
-	answer, err := http.Get("http://" + s.Addresses.HTTP + "/")
-	if err != nil || answer.StatusCode != http.StatusOK || !answer.Close {
-		t.Errorf("a request after that: %+v, %v", answer, err)
+	response, err := http.Get("http://" + s.Addresses.HTTP + "/")
+	if err != nil || response.StatusCode != http.StatusOK || !response.Close {
+		t.Errorf("a request after that: %+v, %v", response, err)
 	}
 	if err := errors.Join(s.drain(t.Context()), s.close(t.Context())); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestDevWaitsForNobody: nobody else could take the requests of a cluster that ends as a whole.
-func TestDevWaitsForNobody(t *testing.T) {
+// TestDevDoesNotWaitForLoadBalancers: nobody else could take the requests of a cluster that ends as a whole.
+func TestDevDoesNotWaitForLoadBalancers(t *testing.T) {
 	for _, waits := range []bool{true, false} {
-		of := nodeSettings(t)
+		values := nodeSettings(t)
 		if !waits {
-			of = of.With("nodes", "1") // which only dev has
+			values = values.With("nodes", "1") // which only dev has
 		}
-		p := New(of, "test", io.Discard)
-		s := bareService(t, p)
+		p := New(values, "test", io.Discard)
+		s := newServiceWithoutBackend(t, p)
 		s.health.Balanced()
-		if p.depart() != waits {
+		if p.markAllStopping() != waits {
 			t.Errorf("it waits for load balancers: %v", !waits)
 		}
 		if err := errors.Join(s.drain(t.Context()), s.close(t.Context())); err != nil {
@@ -182,7 +182,7 @@ func TestDevWaitsForNobody(t *testing.T) {
 // TestStopIsBounded: a request that hangs is cut off at the timeout.
 func TestStopIsBounded(t *testing.T) {
 	v := New(nodeSettings(t), "test", io.Discard)
-	s := bareService(t, v)
+	s := newServiceWithoutBackend(t, v)
 	entered := make(chan struct{})
 	s.data.gate.open(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		close(entered)
@@ -204,22 +204,22 @@ func TestStopIsBounded(t *testing.T) {
 	}
 }
 
-// TestLogLevel shows that dev is quiet at its stop, unless a level was asked for.
-func TestLogLevel(t *testing.T) {
+// TestDevStopsQuietly shows that dev is quiet at its stop, unless a level was asked for.
+func TestDevStopsQuietly(t *testing.T) {
 	v := New(nodeSettings(t), "test", io.Discard)
-	bareService(t, v)
-	bareService(t, v)
+	newServiceWithoutBackend(t, v)
+	newServiceWithoutBackend(t, v)
 	if err := v.stop(); err != nil || v.level.Level() != slog.LevelError {
 		t.Errorf("level %v, %v", v.level.Level(), err)
 	}
 }
 
-// TestHangup: SIGHUP ends nobody. The log level of the settings is taken over, and what needs a restart is named.
-func TestHangup(t *testing.T) {
-	log := make(lines)
+// TestSIGHUPReloadsSettings: SIGHUP ends nobody. The log level of the settings is taken over, and what needs a restart is named.
+func TestSIGHUPReloadsSettings(t *testing.T) {
+	log := make(logLines)
 	p := New(nodeSettings(t), "test", log)
 	loaded := make(chan settings.Values, 1)
-	stop := p.onHangup(func() (settings.Values, error) {
+	stop := p.reloadOnSIGHUP(func() (settings.Values, error) {
 		select {
 		case s := <-loaded:
 			return s, nil
@@ -253,10 +253,10 @@ func TestHangup(t *testing.T) {
 	}
 }
 
-// lines are those of a log.
-type lines chan string
+// logLines are those of a log.
+type logLines chan string
 
-func (l lines) Write(b []byte) (int, error) {
+func (l logLines) Write(b []byte) (int, error) {
 	l <- string(b)
 	return len(b), nil
 }
@@ -270,27 +270,27 @@ func TestSnapshotEntries(t *testing.T) {
 	}
 }
 
-// TestPeerIsWhereOthersLook: without --peer a node listens where the list of initial nodes has it.
-func TestPeerIsWhereOthersLook(t *testing.T) {
+// TestDefaultPeerAddrFromInitialCluster: without --peer a node listens where the list of initial nodes has it.
+func TestDefaultPeerAddrFromInitialCluster(t *testing.T) {
 	s := nodeSettings(t, "--id", "b", "--initial-cluster", "a=127.0.0.1:1,b=127.0.0.1:2", "--data-dir", t.TempDir())
 	cfg, err := shardConfig(s)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s, err := withPeer(s, cfg); err != nil || s.Text("peer") != "127.0.0.1:2" {
+	if s, err := withDefaultPeerAddr(s, cfg); err != nil || s.Text("peer") != "127.0.0.1:2" {
 		t.Errorf("the peer port is %s, %v", s.Text("peer"), err)
 	}
 }
 
-// TestAddressesNeedAFile: /dev/stdout would be removed, and a file put there.
-func TestAddressesNeedAFile(t *testing.T) {
+// TestAddressFileMustBeRegular: /dev/stdout would be removed, and a file put there.
+func TestAddressFileMustBeRegular(t *testing.T) {
 	device := filepath.Join(t.TempDir(), "stdout")
 	if err := os.Symlink(os.DevNull, device); err != nil {
 		t.Fatal(err)
 	}
 	p := New(nodeSettings(t, "--addr-file", device), "test", io.Discard)
-	err := p.forgetAddresses()
-	if _, there := os.Lstat(device); err == nil || there != nil {
-		t.Errorf("taken for a file: %v, %v", err, there)
+	err := p.removeAddressFile()
+	if _, statErr := os.Lstat(device); err == nil || statErr != nil {
+		t.Errorf("taken for a file: %v, %v", err, statErr)
 	}
 }

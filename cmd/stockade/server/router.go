@@ -20,12 +20,12 @@ import (
 	"stockade/shard/transport/peerport"
 )
 
-// lookUpPause is the time between two rounds of asking all known nodes.
-const lookUpPause = 200 * time.Millisecond
+// discoveryRetryInterval is the time between two rounds of asking all known nodes.
+const discoveryRetryInterval = 200 * time.Millisecond
 
-var errNoCluster = errors.New("a router requires the address of a cluster member: set --join ADDR to the gossip address of any member, or list nodes with --initial-cluster ID=PEER_ADDR,ID=PEER_ADDR")
+var errNoClusterAddress = errors.New("a router requires the address of a cluster member: set --join ADDR to the gossip address of any member, or list nodes with --initial-cluster ID=PEER_ADDR,ID=PEER_ADDR")
 
-var errNoMember = errors.New("a router with --gossip requires the address of a cluster member: set --join ADDR to the gossip address of any member")
+var errGossipWithoutJoin = errors.New("a router with --gossip requires the address of a cluster member: set --join ADDR to the gossip address of any member")
 
 // RunRouter runs a router until ctx ends.
 func RunRouter(ctx context.Context, load Loader, version string, log io.Writer) error {
@@ -35,33 +35,33 @@ func RunRouter(ctx context.Context, load Loader, version string, log io.Writer) 
 	}
 	known := s.Members("initial-cluster")
 	if len(known) == 0 && s.Text("join") == "" {
-		return errNoCluster
+		return errNoClusterAddress
 	}
-	if err := checkReach(s, "http", "ops"); err != nil {
+	if err := checkExposure(s, "http", "ops"); err != nil {
 		return err
 	}
-	own, err := openCerts(s)
+	tlsCerts, err := openCerts(s)
 	if err != nil {
 		return err
 	}
 	host, _, _ := net.SplitHostPort(s.Text("http")) // checked when loaded
-	talk, err := gossipOf(s, net.JoinHostPort(host, "0"))
+	gossipSvc, err := newGossipService(s, net.JoinHostPort(host, "0"))
 	if err != nil {
 		return err
 	}
-	if talk != nil && s.Text("join") == "" {
-		return errNoMember
+	if gossipSvc != nil && s.Text("join") == "" {
+		return errGossipWithoutJoin
 	}
 	platform.AllowLateWakeups(s.Span("timer-slack"))
 	p := New(s, version, log)
-	stop := p.onHangup(load)
+	stop := p.reloadOnSIGHUP(load)
 	defer stop()
 	return p.Run(ctx, func(ctx context.Context) error {
-		service, err := p.open(ctx, Addresses{HTTP: s.Text("http"), Ops: s.Text("ops")}, own)
+		service, err := p.openService(ctx, Addresses{HTTP: s.Text("http"), Ops: s.Text("ops")}, tlsCerts)
 		if err != nil {
 			return err
 		}
-		service.gossip = talk
+		service.gossip = gossipSvc
 		return service.startRouter(ctx, known, trace.New(s.Text("otlp"), cmp.Or(s.Text("id"), service.Addresses.HTTP), version, p.Log))
 	}, func(context.Context) error {
 		at := p.services[0].Addresses
@@ -73,10 +73,10 @@ func RunRouter(ctx context.Context, load Loader, version string, log io.Writer) 
 // startRouter starts a router behind the HTTP servers: it looks up the cluster, connects to
 // all its nodes, and serves. After an error the caller must still stop the service.
 func (s *Service) startRouter(ctx context.Context, known []clusterconfig.Peer, traces *trace.Exporter) error {
-	if err := s.gossip.find(ctx, s); err != nil {
+	if err := s.gossip.startForRouter(ctx, s); err != nil {
 		return err
 	}
-	cluster, nodes, err := s.lookUp(ctx, known)
+	cluster, nodes, err := s.discoverCluster(ctx, known)
 	if err != nil {
 		return err
 	}
@@ -84,77 +84,77 @@ func (s *Service) startRouter(ctx context.Context, known []clusterconfig.Peer, t
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: cluster.Shards, Metrics: metrics})
 	dispatcher := shardrpc.NewDispatcher(shardrpc.DispatcherConfig{Directory: directory, Metrics: metrics})
 	table := levels.NewTable(levels.Config{Directory: directory, Metrics: s.Metrics, Log: s.log})
-	network := s.security.peers(nil)
+	network := s.security.peerNetwork(nil)
 	members := &clusterMembers{network: network, peers: shard.NewPeers("", directory, func(m clusterconfig.Member, addr string) *shardrpc.Client {
 		return shardrpc.NewClient(shardrpc.ClientConfig{
 			Node: m.ID, Cluster: cluster.ID, Address: addr, Dial: network.Dial, Metrics: metrics, Log: s.log,
 		})
 	})}
-	following, stop := context.WithCancel(context.Background())
-	s.closeParts = func(ctx context.Context) error {
+	pollCtx, stop := context.WithCancel(context.Background())
+	s.closeBackend = func(ctx context.Context) error {
 		defer traces.Flush(ctx)
 		stop()
-		members.following.Wait()
+		members.poller.Wait()
 		table.Close()
 		dispatcher.Close()
 		directory.Close()
 		members.peers.Close()
 		return nil
 	}
-	members.adopt(cluster, nodes)
-	members.following.Go(func() { members.follow(following, s.log) })
-	s.gossip.follow(directory, func(node shardrpc.NodeID, addr string) { members.peers.Relocate(node, addr) })
-	return s.serve(backend{
+	members.adoptIfNewer(cluster, nodes)
+	members.poller.Go(func() { members.pollCluster(pollCtx, s.log) })
+	s.gossip.followMembership(directory, func(node shardrpc.NodeID, addr string) { members.peers.Relocate(node, addr) })
+	return s.startAPI(backend{
 		dispatcher: dispatcher, levels: table, members: members, traces: traces,
 	})
 }
 
 // clusterMembers is what a router alone knows of the nodes of its cluster.
 type clusterMembers struct {
-	network   peerport.Network
-	peers     *shard.Peers
-	adopting  sync.Mutex // one cluster at a time
-	now       atomic.Pointer[clusterconfig.Cluster]
-	following sync.WaitGroup
+	network peerport.Network
+	peers   *shard.Peers
+	adoptMu sync.Mutex // one cluster at a time
+	current atomic.Pointer[clusterconfig.Cluster]
+	poller  sync.WaitGroup
 }
 
 // Cluster implements router.Members.
-func (m *clusterMembers) Cluster() *clusterconfig.Cluster { return m.now.Load() }
+func (m *clusterMembers) Cluster() *clusterconfig.Cluster { return m.current.Load() }
 
 // Change implements router.Members.
 func (m *clusterMembers) Change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
 	c, err := clusterconfig.Ask(ctx, m.network, m.peers.Addresses(), change)
 	if err == nil {
-		m.adopt(c, nil)
+		m.adoptIfNewer(c, nil)
 	}
 	return c, err
 }
 
-// adopt takes over a cluster if it is newer than the one that is known, and reports whether it is.
-func (m *clusterMembers) adopt(c *clusterconfig.Cluster, known []clusterconfig.Peer) bool {
-	m.adopting.Lock()
-	defer m.adopting.Unlock()
-	if now := m.Cluster(); now != nil && (c.ID != now.ID || c.Revision <= now.Revision) {
+// adoptIfNewer takes over a cluster if it is newer than the one that is known, and reports whether it is.
+func (m *clusterMembers) adoptIfNewer(c *clusterconfig.Cluster, known []clusterconfig.Peer) bool {
+	m.adoptMu.Lock()
+	defer m.adoptMu.Unlock()
+	if current := m.Cluster(); current != nil && (c.ID != current.ID || c.Revision <= current.Revision) {
 		return false
 	}
-	m.now.Store(c)
+	m.current.Store(c)
 	m.peers.Follow(c, known)
 	return true
 }
 
-// membersEvery is how often a router asks whether nodes or tokens have come or gone. A node answers as soon as
+// clusterPollInterval is how often a router asks whether nodes or tokens have come or gone. A node answers as soon as
 // there is something new, or after as long.
-const membersEvery = time.Second
+const clusterPollInterval = time.Second
 
-// follow asks the nodes for news of the cluster, until ctx ends.
-func (m *clusterMembers) follow(ctx context.Context, log *slog.Logger) {
-	tick := time.NewTicker(membersEvery)
+// pollCluster asks the nodes for news of the cluster, until ctx ends.
+func (m *clusterMembers) pollCluster(ctx context.Context, log *slog.Logger) {
+	tick := time.NewTicker(clusterPollInterval)
 	defer tick.Stop()
 	for {
 		c, err := clusterconfig.LookUp(ctx, m.network, m.peers.Addresses(), m.Cluster().Revision+1)
 		if err != nil {
 			log.Debug("cannot fetch the node list", "error", err)
-		} else if m.adopt(c, nil) {
+		} else if m.adoptIfNewer(c, nil) {
 			continue // there may be more
 		}
 		select {
@@ -165,12 +165,12 @@ func (m *clusterMembers) follow(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// lookUp asks the known nodes for their cluster until one answers, and returns all its
+// discoverCluster asks the known nodes for their cluster until one answers, and returns all its
 // nodes. Addresses in known replace those from when the cluster was formed.
-func (s *Service) lookUp(ctx context.Context, known []clusterconfig.Peer) (cluster *clusterconfig.Cluster, nodes []clusterconfig.Peer, err error) {
-	err = retry(ctx, lookUpPause, func() (err error) {
-		all := append(s.gossip.nodes(), known...)
-		if cluster, err = clusterconfig.LookUp(ctx, s.security.peers(nil), all, 0); err == nil {
+func (s *Service) discoverCluster(ctx context.Context, known []clusterconfig.Peer) (cluster *clusterconfig.Cluster, nodes []clusterconfig.Peer, err error) {
+	err = retry(ctx, discoveryRetryInterval, func() (err error) {
+		all := append(s.gossip.liveNodes(), known...)
+		if cluster, err = clusterconfig.LookUp(ctx, s.security.peerNetwork(nil), all, 0); err == nil {
 			nodes = cluster.Peers(all)
 		}
 		return err

@@ -14,8 +14,8 @@ import (
 )
 
 var (
-	errPlainOnly    = errors.New("--accept-plain requires --certs DIR, because it allows connections without TLS in addition to TLS connections")
-	errBothSecurity = errors.New("--insecure and --certs are mutually exclusive: remove one of them, or use --certs with --accept-plain while you migrate a cluster to TLS")
+	errAcceptPlainWithoutCerts = errors.New("--accept-plain requires --certs DIR, because it allows connections without TLS in addition to TLS connections")
+	errInsecureWithCerts       = errors.New("--insecure and --certs are mutually exclusive: remove one of them, or use --certs with --accept-plain while you migrate a cluster to TLS")
 )
 
 // openCerts reads the certificates that a node or a router is given; nil: there are none.
@@ -23,36 +23,36 @@ func openCerts(s settings.Values) (*certs.Certs, error) {
 	dir, plain := s.Text("certs"), s.Yes("accept-plain")
 	switch {
 	case dir == "" && plain:
-		return nil, errPlainOnly
+		return nil, errAcceptPlainWithoutCerts
 	case dir == "":
 		return nil, nil
 	case s.Yes("insecure"):
-		return nil, errBothSecurity
+		return nil, errInsecureWithCerts
 	}
 	return certs.Open(dir, plain)
 }
 
-// security is how the ports of a service are secured: by TLS if there are certificates.
-type security struct {
-	certs   *certs.Certs // nil: by nothing
-	log     *slog.Logger
-	told    *rejectlog.Log
-	refused *prometheus.CounterVec
+// portSecurity is how the ports of a service are secured: by TLS if there are certificates.
+type portSecurity struct {
+	certs      *certs.Certs // nil: by nothing
+	log        *slog.Logger
+	rejectLog  *rejectlog.Log
+	rejections *prometheus.CounterVec
 }
 
 // Why a connection was refused.
 const (
-	refusedSilent    = "silent"
-	refusedBusy      = "busy"
-	refusedHandshake = "handshake"
+	rejectedSilent    = "silent"
+	rejectedBusy      = "busy"
+	rejectedHandshake = "handshake"
 )
 
-func newSecurity(c *certs.Certs, r prometheus.Registerer, log *slog.Logger) *security {
-	s := &security{certs: c, log: log, told: rejectlog.NewLog(log), refused: prometheus.NewCounterVec(prometheus.CounterOpts{
+func newPortSecurity(c *certs.Certs, r prometheus.Registerer, log *slog.Logger) *portSecurity {
+	s := &portSecurity{certs: c, log: log, rejectLog: rejectlog.NewLog(log), rejections: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "stockade_tls_refused_total",
 		Help: "Connections rejected during the TLS handshake. Values of `why`: `silent` (the client sent nothing), `handshake` (no TLS or no valid certificate) and `busy` (too many pending handshakes).",
 	}, []string{"port", "why"})}
-	ends := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+	expiry := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "stockade_certificate_end_timestamp_seconds",
 		Help: "Earliest expiry time of this process's certificates and CA certificates, as a Unix timestamp. 0 if the process has no certificates.",
 	}, func() float64 {
@@ -61,37 +61,37 @@ func newSecurity(c *certs.Certs, r prometheus.Registerer, log *slog.Logger) *sec
 		}
 		return float64(c.Ends().Unix())
 	})
-	r.MustRegister(s.refused, ends)
+	r.MustRegister(s.rejections, expiry)
 	return s
 }
 
-// refuse notes connections to a port that were closed.
-func (s *security) refuse(port string) func(from net.Addr, why error) {
-	return func(from net.Addr, why error) {
-		reason := refusedHandshake
+// rejectionRecorder notes connections to a port that were closed.
+func (s *portSecurity) rejectionRecorder(port string) func(from net.Addr, cause error) {
+	return func(from net.Addr, cause error) {
+		reason := rejectedHandshake
 		switch {
-		case errors.Is(why, certs.ErrSilent):
-			reason = refusedSilent
-		case errors.Is(why, certs.ErrBusy):
-			reason = refusedBusy
+		case errors.Is(cause, certs.ErrSilent):
+			reason = rejectedSilent
+		case errors.Is(cause, certs.ErrBusy):
+			reason = rejectedBusy
 		}
-		s.refused.WithLabelValues(port, reason).Inc()
-		if reason != refusedSilent {
-			s.told.Refused(port, from, why)
+		s.rejections.WithLabelValues(port, reason).Inc()
+		if reason != rejectedSilent {
+			s.rejectLog.Refused(port, from, cause)
 		}
 	}
 }
 
-// http secures the listener of an HTTP port.
-func (s *security) http(port string, l net.Listener) net.Listener {
+// wrapHTTPListener secures the listener of an HTTP port.
+func (s *portSecurity) wrapHTTPListener(port string, l net.Listener) net.Listener {
 	if s.certs == nil {
 		return l
 	}
-	return s.certs.Listen(l, certs.HTTP, s.refuse(port))
+	return s.certs.Listen(l, certs.HTTP, s.rejectionRecorder(port))
 }
 
-// covers warns when clients that follow the cluster would not trust an address that they are given.
-func (s *security) covers(addresses ...string) {
+// warnIfNotCovered warns when clients that follow the cluster would not trust an address that they are given.
+func (s *portSecurity) warnIfNotCovered(addresses ...string) {
 	for _, addr := range addresses {
 		host, _, _ := net.SplitHostPort(addr)
 		if err := s.certs.Covers(host); err != nil {
@@ -100,7 +100,7 @@ func (s *security) covers(addresses ...string) {
 	}
 }
 
-// peers is the network between nodes, with the open peer port if there is one.
-func (s *security) peers(l net.Listener) peerport.TCP {
-	return peerport.TCP{Certs: s.certs, Refused: s.refuse("peer"), Listener: l}
+// peerNetwork is the network between nodes, with the open peer port if there is one.
+func (s *portSecurity) peerNetwork(l net.Listener) peerport.TCP {
+	return peerport.TCP{Certs: s.certs, Refused: s.rejectionRecorder("peer"), Listener: l}
 }

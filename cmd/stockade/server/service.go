@@ -24,39 +24,39 @@ import (
 // Service is one node with its HTTP servers, or a router without a node. Its process opens it; then
 // start it, before the process drains and closes it.
 type Service struct {
-	Addresses Addresses            // where it listens
-	Metrics   *prometheus.Registry // what /metrics shows
-	wanted    Addresses            // as the settings have them: with names, and with 0 for any port
-	Demo      http.Handler         // for the console, set before the start; nil: this is no demo
+	Addresses       Addresses            // where it listens
+	Metrics         *prometheus.Registry // what /metrics shows
+	configuredAddrs Addresses            // as the settings have them: with names, and with 0 for any port
+	Demo            http.Handler         // for the console, set before the start; nil: this is no demo
 
 	process *Process
 	log     *slog.Logger
 	config  shard.Config // of the node, if it is one
 
-	security  *security
+	security  *portSecurity
 	listeners []net.Listener // http, ops and, for a node, peer
 	data, ops *httpServer
 
-	health   *health
-	recorder console.Recorder
-	history  *history.Recorder             // set when it serves
-	store    atomic.Pointer[history.Store] // of a node
-	gossip   *gossipService                // nil when gossip is off
-	// closeParts stops what is behind the HTTP servers: it completes requests in flight,
+	health          *health
+	consoleRecorder console.Recorder
+	history         *history.Recorder             // set when it serves
+	historyStore    atomic.Pointer[history.Store] // of a node
+	gossip          *gossipService                // nil when gossip is off
+	// closeBackend stops what is behind the HTTP servers: it completes requests in flight,
 	// transfers leadership, and closes. ctx bounds the first two.
-	closeParts func(ctx context.Context) error
+	closeBackend func(ctx context.Context) error
 
-	stopped chan struct{} // closed when the stop begins: later errors are no failures
+	stopping chan struct{} // closed when the stop begins: later errors are no failures
 }
 
-// open opens the listeners whose addresses are set, with TLS if there are certificates.
+// openService opens the listeners whose addresses are set, with TLS if there are certificates.
 // Until the service is started, the HTTP ports answer "not ready".
-func (p *Process) open(ctx context.Context, wanted Addresses, own *certs.Certs) (*Service, error) {
+func (p *Process) openService(ctx context.Context, configured Addresses, tlsCerts *certs.Certs) (*Service, error) {
 	s := &Service{
-		process: p, log: p.Log, Metrics: NewRegistry(p.version), stopped: make(chan struct{}), wanted: wanted,
+		process: p, log: p.Log, Metrics: NewRegistry(p.version), stopping: make(chan struct{}), configuredAddrs: configured,
 	}
-	s.security = newSecurity(own, s.Metrics, p.Log)
-	if err := s.listen(ctx, wanted); err != nil {
+	s.security = newPortSecurity(tlsCerts, s.Metrics, p.Log)
+	if err := s.listen(ctx, configured); err != nil {
 		s.closeListeners()
 		return nil, err
 	}
@@ -64,34 +64,34 @@ func (p *Process) open(ctx context.Context, wanted Addresses, own *certs.Certs) 
 	s.ops = newOpsServer(s.listeners[1], s.security)
 	for _, server := range []*httpServer{s.data, s.ops} {
 		server.start()
-		go s.forward(server.failed)
+		go s.forwardFailure(server.failed)
 	}
-	if own != nil {
-		if own.Plain() {
+	if tlsCerts != nil {
+		if tlsCerts.Plain() {
 			s.log.Warn("also accepting connections without TLS; restart without --accept-plain once all nodes, routers and clients use TLS")
 		}
-		var told time.Time // the end that the log has
-		go s.follow("certificates", func() ([]any, error) {
-			changed, err := own.Reload()
-			if end := own.Ends(); time.Now().After(end) && !end.Equal(told) {
-				told = end
+		var loggedExpiry time.Time // the end that the log has
+		go s.reloadPeriodically("certificates", func() ([]any, error) {
+			changed, err := tlsCerts.Reload()
+			if end := tlsCerts.Ends(); time.Now().After(end) && !end.Equal(loggedExpiry) {
+				loggedExpiry = end
 				s.log.Error("cannot establish new connections: "+certs.ErrEnded.Error(), "end", end)
 			}
 			if !changed {
 				return nil, err
 			}
-			return []any{"end", own.Ends()}, err
+			return []any{"end", tlsCerts.Ends()}, err
 		})
 	}
 	p.services = append(p.services, s)
 	return s, nil
 }
 
-func (s *Service) listen(ctx context.Context, wanted Addresses) error {
+func (s *Service) listen(ctx context.Context, configured Addresses) error {
 	for _, port := range []struct {
 		name, addr string
 		chosen     *string
-	}{{"http", wanted.HTTP, &s.Addresses.HTTP}, {"ops", wanted.Ops, &s.Addresses.Ops}, {"peer", wanted.Peer, &s.Addresses.Peer}} {
+	}{{"http", configured.HTTP, &s.Addresses.HTTP}, {"ops", configured.Ops, &s.Addresses.Ops}, {"peer", configured.Peer, &s.Addresses.Peer}} {
 		if port.addr == "" {
 			continue
 		}
@@ -131,14 +131,14 @@ func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) 
 		cfg.Initial = initial
 	}
 	cfg.Listen = s.Addresses.Peer
-	if err := s.advertise(&cfg); err != nil {
+	if err := s.setAdvertisedAddrs(&cfg); err != nil {
 		return err
 	}
-	cfg.Network = s.security.peers(s.listeners[2])
+	cfg.Network = s.security.peerNetwork(s.listeners[2])
 	cfg.Metrics, cfg.Logger, cfg.Version = s.Metrics, s.log, s.process.version
-	cfg.Movable, cfg.Samples, cfg.Memory = s.gossip != nil, s.recorder.Since, s.process.memory.Used
-	cfg.History = func(ctx context.Context, question []byte) ([]byte, error) {
-		return s.store.Load().Answer(ctx, question)
+	cfg.Movable, cfg.Samples, cfg.Memory = s.gossip != nil, s.consoleRecorder.Since, s.process.memory.Used
+	cfg.History = func(ctx context.Context, request []byte) ([]byte, error) {
+		return s.historyStore.Load().Answer(ctx, request)
 	}
 	if err := s.gossip.open(ctx); err != nil {
 		return err
@@ -147,52 +147,52 @@ func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) 
 	if err != nil {
 		return err
 	}
-	s.closeParts = func(ctx context.Context) error {
+	s.closeBackend = func(ctx context.Context) error {
 		defer cfg.Traces.Flush(ctx)
-		return errors.Join(node.Close(ctx), s.store.Load().Close())
+		return errors.Join(node.Close(ctx), s.historyStore.Load().Close())
 	}
 	store, err := history.OpenStore(cfg.DataDir, s.log) // it is this node's by now
 	if err != nil {
 		return err
 	}
-	s.store.Store(store)
+	s.historyStore.Store(store)
 	s.log = s.log.With("node", string(node.ID()))
-	go s.forward(node.Fatal())
-	if err := s.gossip.withNode(s, node); err != nil {
+	go s.forwardFailure(node.Fatal())
+	if err := s.gossip.startForNode(s, node); err != nil {
 		return err
 	}
-	return s.serve(backend{
+	return s.startAPI(backend{
 		dispatcher: node.Dispatcher(), levels: node.LevelTable(), members: node,
-		self: node.ID(), node: node.Local(), backups: backups{node}, onSecret: node.OnSecret, busy: node.Busy, traces: cfg.Traces,
+		self: node.ID(), node: node.Local(), backups: nodeBackups{node}, onSecretChange: node.OnSecret, busySKUs: node.Busy, traces: cfg.Traces,
 	})
 }
 
-// advertise fills in the HTTP addresses that the node tells to others, where none are set.
-func (s *Service) advertise(cfg *shard.Config) (err error) {
+// setAdvertisedAddrs fills in the HTTP addresses that the node tells to others, where none are set.
+func (s *Service) setAdvertisedAddrs(cfg *shard.Config) (err error) {
 	if cfg.HTTP == "" {
-		cfg.HTTP, err = advertised(s.Addresses.HTTP, s.wanted.HTTP)
+		cfg.HTTP, err = advertisedAddr(s.Addresses.HTTP, s.configuredAddrs.HTTP)
 	}
 	if cfg.Ops == "" && err == nil {
-		cfg.Ops, err = advertised(s.Addresses.Ops, s.wanted.Ops)
+		cfg.Ops, err = advertisedAddr(s.Addresses.Ops, s.configuredAddrs.Ops)
 	}
 	if err == nil {
-		cfg.Address, err = advertised(s.Addresses.Peer, "")
+		cfg.Address, err = advertisedAddr(s.Addresses.Peer, "")
 	}
 	if err == nil {
-		s.security.covers(cfg.HTTP, cfg.Ops)
+		s.security.warnIfNotCovered(cfg.HTTP, cfg.Ops)
 	}
 	return err
 }
 
-// forward reports a part's failure, unless the service is being stopped.
-func (s *Service) forward(failed <-chan error) {
+// forwardFailure reports a part's failure, unless the service is being stopped.
+func (s *Service) forwardFailure(failed <-chan error) {
 	select {
 	case err := <-failed:
 		select {
 		case s.process.failures <- err:
-		case <-s.stopped:
+		case <-s.stopping:
 		}
-	case <-s.stopped:
+	case <-s.stopping:
 	}
 }
 
@@ -207,19 +207,19 @@ func (s *Service) forward(failed <-chan error) {
 //
 // The last two are graceful until ctx ends, and cut off what is left.
 
-// leave reports whether there may be load balancers that have to notice.
-func (s *Service) leave() (balanced bool) {
-	s.data.gate.leaving.Store(true)
+// markStopping reports whether there may be load balancers that have to notice.
+func (s *Service) markStopping() (behindLoadBalancer bool) {
+	s.data.gate.closeConnections.Store(true)
 	if s.health == nil {
 		return false
 	}
 	s.health.stopping.Store(true)
-	return s.health.balanced.Load()
+	return s.health.behindLoadBalancer.Load()
 }
 
 func (s *Service) drain(ctx context.Context) error {
-	close(s.stopped)
-	s.leave() // a service that is killed has not done so yet
+	close(s.stopping)
+	s.markStopping() // a service that is killed has not done so yet
 	if err := s.data.stop(ctx); err != nil {
 		return fmt.Errorf("some in-flight requests were aborted: %w", err)
 	}
@@ -231,8 +231,8 @@ func (s *Service) close(ctx context.Context) error {
 	if s.history != nil {
 		s.history.Wait() // it still tells the nodes
 	}
-	if s.closeParts != nil {
-		errs = append(errs, s.closeParts(ctx))
+	if s.closeBackend != nil {
+		errs = append(errs, s.closeBackend(ctx))
 	}
 	errs = append(errs, s.gossip.close()) // last: it announces the new leaders
 	errs = append(errs, s.ops.stop(ctx))

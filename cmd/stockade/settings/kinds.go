@@ -26,42 +26,42 @@ const MaxIDLen = 63
 
 // Kind is what a setting's text must look like.
 type Kind struct {
-	Arg    string   // placeholder in help
-	values []string // the only values, if there are few, whatever their case
-	name   bool     // it is a name: its text stays as it is written, where YAML sees a number too
-	// check tells what text must be, as the end of a sentence ("must be …").
-	check func(text string) error
+	Arg           string   // placeholder in help
+	allowedValues []string // the only values, if there are few, whatever their case
+	verbatim      bool     // it is a name: its text stays as it is written, where YAML sees a number too
+	// validate tells what text must be, as the end of a sentence ("must be …").
+	validate func(text string) error
 }
 
 var (
-	errAddress = errors.New("must be HOST:PORT with a port from 0 to 65535, such as 127.0.0.1:8400")
-	errReach   = errors.New("must be a HOST:PORT that other machines can connect to, such as 10.0.0.1:8400 (not 0.0.0.0 or port 0)")
-	errMembers = errors.New("must be a list of ID=HOST:PORT with unique IDs and addresses, such as a=10.0.0.1:8402,b=10.0.0.2:8402")
-	errNetwork = errors.New("must be a list of networks in CIDR notation, such as 10.0.0.0/8,fd00::/8")
-	errSeed    = fmt.Errorf(`must be "none" or a list of SKU=UNITS with unique SKUs and 0 to %d units each`, allocator.MaxQuantity)
-	errURL     = errors.New("must be an http or https URL without a path, such as http://127.0.0.1:8401")
+	errInvalidAddress     = errors.New("must be HOST:PORT with a port from 0 to 65535, such as 127.0.0.1:8400")
+	errUnreachableAddress = errors.New("must be a HOST:PORT that other machines can connect to, such as 10.0.0.1:8400 (not 0.0.0.0 or port 0)")
+	errInvalidMembers     = errors.New("must be a list of ID=HOST:PORT with unique IDs and addresses, such as a=10.0.0.1:8402,b=10.0.0.2:8402")
+	errInvalidNetworks    = errors.New("must be a list of networks in CIDR notation, such as 10.0.0.0/8,fd00::/8")
+	errInvalidSeeds       = fmt.Errorf(`must be "none" or a list of SKU=UNITS with unique SKUs and 0 to %d units each`, allocator.MaxQuantity)
+	errInvalidURL         = errors.New("must be an http or https URL without a path, such as http://127.0.0.1:8401")
 )
 
 var (
-	boolean     = Kind{Arg: "", values: []string{"true", "false"}, check: among("true", "false")}
-	address     = Kind{Arg: "ADDR", check: checkAddress}
-	reachable   = Kind{Arg: "ADDR", check: checkReachable}
-	reachableIP = Kind{Arg: "ADDR", check: checkReachableIP}
-	addrList    = Kind{Arg: "ADDR,...", check: checkAddresses}
-	netList     = Kind{Arg: "CIDR,...", check: func(text string) error { _, err := parseNetworks(text); return err }}
-	memberList  = Kind{Arg: "ID=ADDR,...", check: func(text string) error { _, err := parseMembers(text); return err }}
-	seedList    = Kind{Arg: "SKU=UNITS", check: func(text string) error { _, err := parseSeeds(text); return err }}
-	httpURLs    = Kind{Arg: "URL", check: checkURLs}
-	receiver    = Kind{Arg: "URL", check: checkReceiver}
+	boolKind          = Kind{Arg: "", allowedValues: []string{"true", "false"}, validate: oneOfValidator("true", "false")}
+	listenAddrKind    = Kind{Arg: "ADDR", validate: checkAddress}
+	advertiseAddrKind = Kind{Arg: "ADDR", validate: checkAdvertiseAddr}
+	advertiseIPKind   = Kind{Arg: "ADDR", validate: checkAdvertiseIP}
+	addrListKind      = Kind{Arg: "ADDR,...", validate: checkAddresses}
+	networkListKind   = Kind{Arg: "CIDR,...", validate: func(text string) error { _, err := parseNetworks(text); return err }}
+	memberListKind    = Kind{Arg: "ID=ADDR,...", validate: func(text string) error { _, err := parseMembers(text); return err }}
+	seedListKind      = Kind{Arg: "SKU=UNITS", validate: func(text string) error { _, err := parseSeeds(text); return err }}
+	urlListKind       = Kind{Arg: "URL", validate: checkURLs}
+	optionalURLKind   = Kind{Arg: "URL", validate: checkOptionalURL}
 )
 
-func anyText(arg string) Kind {
-	return Kind{Arg: arg, name: true, check: func(string) error { return nil }}
+func textKind(arg string) Kind {
+	return Kind{Arg: arg, verbatim: true, validate: func(string) error { return nil }}
 }
 
-// integer takes whole numbers from low to high.
-func integer(low, high int) Kind {
-	return Kind{Arg: "N", check: func(text string) error {
+// intKind takes whole numbers from low to high.
+func intKind(low, high int) Kind {
+	return Kind{Arg: "N", validate: func(text string) error {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < low || n > high {
 			return fmt.Errorf("must be an integer from %d to %d", low, high)
@@ -70,60 +70,60 @@ func integer(low, high int) Kind {
 	}}
 }
 
-// duration takes spans from low to high.
-func duration(low, high time.Duration) Kind {
-	example := short(high)
+// durationKind takes spans from low to high.
+func durationKind(low, high time.Duration) Kind {
+	example := formatDuration(high)
 	for _, longer := range []string{"30s", "15m", "60d"} {
-		if d, _ := parseSpan(longer); d <= high {
+		if d, _ := parseDuration(longer); d <= high {
 			example = longer
 		}
 	}
-	return Kind{Arg: "SPAN", check: func(text string) error {
-		d, err := parseSpan(text)
+	return Kind{Arg: "SPAN", validate: func(text string) error {
+		d, err := parseDuration(text)
 		if err != nil || d < low || d > high {
-			return fmt.Errorf("must be a duration from %s to %s, such as %s", short(low), short(high), example)
+			return fmt.Errorf("must be a duration from %s to %s, such as %s", formatDuration(low), formatDuration(high), example)
 		}
 		return nil
 	}}
 }
 
-// spanPart is a number with its unit.
-var spanPart = regexp.MustCompile(`^\s*(\d{1,9}(?:\.\d{1,9})?)\s*([a-zµ]+)`)
+// durationTermPattern is a number with its unit.
+var durationTermPattern = regexp.MustCompile(`^\s*(\d{1,9}(?:\.\d{1,9})?)\s*([a-zµ]+)`)
 
-// spanUnits are written short, or as words.
-var spanUnits = map[string]time.Duration{
+// durationUnits are written short, or as words.
+var durationUnits = map[string]time.Duration{
 	"ms": time.Millisecond, "s": time.Second, "sec": time.Second, "second": time.Second, "m": time.Minute, "min": time.Minute, "minute": time.Minute,
 	"h": time.Hour, "hr": time.Hour, "hour": time.Hour, "d": 24 * time.Hour, "day": 24 * time.Hour, "w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
 }
 
-var errSpan = errors.New("must be a duration such as 30s, 15 minutes or 1d")
+var errInvalidDuration = errors.New("must be a duration such as 30s, 15 minutes or 1d")
 
-// parseSpan reads a duration as Go or people write it: 1h30m, 15 minutes, 1d.
-func parseSpan(text string) (time.Duration, error) {
+// parseDuration reads a duration as Go or people write it: 1h30m, 15 minutes, 1d.
+func parseDuration(text string) (time.Duration, error) {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d, nil
 	}
 	sum, rest := 0.0, strings.ToLower(text)
 	for strings.TrimSpace(rest) != "" {
-		part := spanPart.FindStringSubmatch(rest)
+		part := durationTermPattern.FindStringSubmatch(rest)
 		if part == nil {
-			return 0, errSpan
+			return 0, errInvalidDuration
 		}
-		unit := cmp.Or(spanUnits[part[2]], spanUnits[strings.TrimSuffix(part[2], "s")])
+		unit := cmp.Or(durationUnits[part[2]], durationUnits[strings.TrimSuffix(part[2], "s")])
 		n, err := strconv.ParseFloat(part[1], 64)
 		if sum += n * float64(unit); err != nil || unit == 0 || sum > math.MaxInt64/2 {
-			return 0, errSpan
+			return 0, errInvalidDuration
 		}
 		rest = rest[len(part[0]):]
 	}
 	if sum == 0 {
-		return 0, errSpan
+		return 0, errInvalidDuration
 	}
 	return time.Duration(sum), nil
 }
 
-// short writes a duration as people do: 15m, 30d.
-func short(d time.Duration) string {
+// formatDuration writes a duration as people do: 15m, 30d.
+func formatDuration(d time.Duration) string {
 	const day = 24 * time.Hour
 	if d >= day && d%day == 0 {
 		return strconv.Itoa(int(d/day)) + "d"
@@ -143,41 +143,41 @@ type Span time.Duration
 
 // Set implements pflag.Value.
 func (s *Span) Set(text string) error {
-	d, err := parseSpan(text)
+	d, err := parseDuration(text)
 	*s = Span(d)
 	return err
 }
 
 // String implements pflag.Value.
-func (s *Span) String() string { return short(time.Duration(*s)) }
+func (s *Span) String() string { return formatDuration(time.Duration(*s)) }
 
 // Type implements pflag.Value.
 func (s *Span) Type() string { return "duration" }
 
-func oneOf(values ...string) Kind {
-	return Kind{Arg: strings.Join(values, "|"), values: values, check: among(values...)}
+func enumKind(values ...string) Kind {
+	return Kind{Arg: strings.Join(values, "|"), allowedValues: values, validate: oneOfValidator(values...)}
 }
 
-func among(values ...string) func(string) error {
+func oneOfValidator(values ...string) func(string) error {
 	return func(text string) error {
-		if listed(values, text) != "" {
+		if canonicalValue(values, text) != "" {
 			return nil
 		}
 		return fmt.Errorf("must be %s", strings.Join(values, " or "))
 	}
 }
 
-// listed gives a value as the list has it; "": it is not there.
-func listed(values []string, text string) string {
+// canonicalValue gives a value as the list has it; "": it is not there.
+func canonicalValue(values []string, text string) string {
 	if i := slices.IndexFunc(values, func(v string) bool { return strings.EqualFold(v, text) }); i >= 0 {
 		return values[i]
 	}
 	return ""
 }
 
-// identifier takes a node's name.
-func identifier(arg string) Kind {
-	return Kind{Arg: arg, name: true, check: func(text string) error {
+// identifierKind takes a node's name.
+func identifierKind(arg string) Kind {
+	return Kind{Arg: arg, verbatim: true, validate: func(text string) error {
 		if text == "" || ValidID(text) {
 			return nil
 		}
@@ -196,34 +196,34 @@ func checkAddress(text string) error {
 	}
 	_, port, err := net.SplitHostPort(text)
 	if err != nil {
-		return errAddress
+		return errInvalidAddress
 	}
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
-		return errAddress
+		return errInvalidAddress
 	}
 	return nil
 }
 
-// checkReachable takes an address to connect to, not one to listen on.
-func checkReachable(text string) error {
+// checkAdvertiseAddr takes an address to connect to, not one to listen on.
+func checkAdvertiseAddr(text string) error {
 	host, port, err := net.SplitHostPort(text)
 	if text != "" && (err != nil || checkAddress(text) != nil || host == "" || net.ParseIP(host).IsUnspecified() || strings.Trim(port, "0") == "") {
-		return errReach
+		return errUnreachableAddress
 	}
 	return nil
 }
 
-func checkReachableIP(text string) error {
+func checkAdvertiseIP(text string) error {
 	if ip := net.ParseIP(text); ip != nil && !ip.IsUnspecified() {
 		return nil
 	}
-	return checkReachable(text)
+	return checkAdvertiseAddr(text)
 }
 
 func checkAddresses(text string) error {
 	for _, addr := range splitList(text) {
 		if addr == "" || checkAddress(addr) != nil {
-			return errAddress
+			return errInvalidAddress
 		}
 	}
 	return nil
@@ -235,7 +235,7 @@ func parseNetworks(text string) ([]netip.Prefix, error) {
 	for _, item := range splitList(text) {
 		p, err := netip.ParsePrefix(item)
 		if err != nil {
-			return nil, errNetwork
+			return nil, errInvalidNetworks
 		}
 		networks = append(networks, p.Masked())
 	}
@@ -246,19 +246,19 @@ func checkURLs(text string) error {
 	for item := range strings.SplitSeq(text, ",") {
 		u, err := url.Parse(strings.TrimSpace(item))
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.Trim(u.Path, "/") != "" {
-			return errURL
+			return errInvalidURL
 		}
 	}
 	return nil
 }
 
-// checkReceiver takes one URL, or none.
-func checkReceiver(text string) error {
+// checkOptionalURL takes one URL, or none.
+func checkOptionalURL(text string) error {
 	if text == "" {
 		return nil
 	}
 	if strings.Contains(text, ",") {
-		return errURL
+		return errInvalidURL
 	}
 	return checkURLs(text)
 }
@@ -269,10 +269,10 @@ func parseMembers(text string) ([]clusterconfig.Peer, error) {
 	for _, item := range splitList(text) {
 		id, addr, ok := strings.Cut(item, "=")
 		if !ok || !ValidID(id) || addr == "" || checkAddress(addr) != nil {
-			return nil, errMembers
+			return nil, errInvalidMembers
 		}
 		if slices.ContainsFunc(members, func(p clusterconfig.Peer) bool { return string(p.ID) == id || p.Addr == addr }) {
-			return nil, errMembers
+			return nil, errInvalidMembers
 		}
 		members = append(members, clusterconfig.Peer{ID: shardrpc.NodeID(id), Addr: addr})
 	}
@@ -296,10 +296,10 @@ func parseSeeds(text string) ([]Seed, error) {
 		units, err := strconv.ParseInt(count, 10, 64)
 		sku := allocator.SKU(name)
 		if !ok || err != nil || units < 0 || units > allocator.MaxQuantity || !allocator.ValidSKU(sku) {
-			return nil, errSeed
+			return nil, errInvalidSeeds
 		}
 		if slices.ContainsFunc(seeds, func(s Seed) bool { return s.SKU == sku }) {
-			return nil, errSeed
+			return nil, errInvalidSeeds
 		}
 		seeds = append(seeds, Seed{sku, allocator.Quantity(units)})
 	}

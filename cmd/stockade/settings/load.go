@@ -22,24 +22,24 @@ const configKey = "config"
 
 const defaultOrigin = "default"
 
-// logFormat is the setting that LogsJSON looks for.
-const logFormat = "log-format"
+// logFormatKey is the setting that LogsJSON looks for.
+const logFormatKey = "log-format"
 
 // Load merges all sources; flags win over the environment, that over the
 // file, that over defaults. A key that no command knows, or a malformed value,
 // is an error even where a stronger source overrides it: else it would surface
 // on the day when that one is removed.
 func Load(flags *pflag.FlagSet, s Scope) (Values, error) {
-	all, err := sources(flags)
+	all, err := readSources(flags)
 	if err != nil {
 		return nil, err
 	}
 	merged := make(Values)
-	for _, known := range inScope(s) {
-		merged[known.Name] = Value{Text: known.defaultFor(s), Origin: defaultOrigin}
+	for _, setting := range settingsInScope(s) {
+		merged[setting.Name] = Value{Text: setting.defaultFor(s), Origin: defaultOrigin}
 	}
 	for _, src := range all {
-		src.dropGone(flags.Output(), s)
+		src.dropDeprecated(flags.Output(), s)
 		if err := src.mergeInto(merged, s); err != nil {
 			return nil, err
 		}
@@ -50,25 +50,25 @@ func Load(flags *pflag.FlagSet, s Scope) (Values, error) {
 // LogsJSON reports whether a command's log is JSON, also when something else in the settings is wrong: what that is
 // must be in the log too.
 func LogsJSON(flags *pflag.FlagSet) bool {
-	if flags.Lookup(logFormat) == nil {
+	if flags.Lookup(logFormatKey) == nil {
 		return false // it has no log
 	}
-	all, _ := sources(flags) // a file that can't be read says nothing
+	all, _ := readSources(flags) // a file that can't be read says nothing
 	for _, src := range slices.Backward(all) {
-		if format, given := src.values[logFormat]; given {
+		if format, given := src.values[logFormatKey]; given {
 			return strings.EqualFold(fmt.Sprint(format), "json")
 		}
 	}
 	return false
 }
 
-// sources reads all sources but the defaults, the strongest last. After an error the file has no values.
-func sources(flags *pflag.FlagSet) ([]source, error) {
+// readSources reads all sources but the defaults, the strongest last. After an error the file has no values.
+func readSources(flags *pflag.FlagSet) ([]source, error) {
 	environment, given := envSource(), flagSource(flags)
 	var path, from string
 	for _, src := range []source{environment, given} {
 		if named, ok := src.values[configKey]; ok {
-			path, from = named.(string), src.describe(configKey)
+			path, from = named.(string), src.describeOrigin(configKey)
 			delete(src.values, configKey)
 		}
 	}
@@ -78,22 +78,22 @@ func sources(flags *pflag.FlagSet) ([]source, error) {
 
 // source is one place that settings come from.
 type source struct {
-	values   map[string]any
-	written  map[string]string       // what values were in the file, before YAML took some for numbers
-	describe func(key string) string // where a key was given, for origins and errors
-	unknown  func(key string) error  // the error for a key that no command knows
+	values          map[string]any
+	rawScalars      map[string]string       // what values were in the file, before YAML took some for numbers
+	describeOrigin  func(key string) string // where a key was given, for origins and errors
+	unknownKeyError func(key string) error  // the error for a key that no command knows
 }
 
 // fileSource reads the YAML file at path, if any. from is the flag or variable
 // that named the file.
 func fileSource(path, from string) (source, error) {
 	src := source{
-		describe: func(string) string { return "file " + path },
-		unknown: func(key string) error {
+		describeOrigin: func(string) string { return "file " + path },
+		unknownKeyError: func(key string) error {
 			if name := nearestSetting(key); name != "" {
 				return fmt.Errorf("unknown setting %q in %s: did you mean %q?", key, path, name)
 			}
-			return fmt.Errorf("unknown setting %q in %s: %s", key, path, unknownAdvice)
+			return fmt.Errorf("unknown setting %q in %s: %s", key, path, unknownSettingAdvice)
 		},
 	}
 	if path == "" {
@@ -104,7 +104,7 @@ func fileSource(path, from string) (source, error) {
 		return src, fmt.Errorf("configuration file %s (from %s) does not exist: create the file, or remove %s", path, from, from)
 	}
 	if err == nil {
-		err = src.parse(text)
+		err = src.parseYAML(text)
 	}
 	if err != nil {
 		return src, fmt.Errorf("cannot read configuration file %s (from %s) as YAML: %w", path, from, err)
@@ -112,8 +112,8 @@ func fileSource(path, from string) (source, error) {
 	return src, nil
 }
 
-// parse reads YAML.
-func (src *source) parse(text []byte) error {
+// parseYAML reads YAML.
+func (src *source) parseYAML(text []byte) error {
 	var document yaml.Node
 	if err := yaml.Unmarshal(text, &document); err != nil || len(document.Content) == 0 {
 		return err
@@ -121,11 +121,11 @@ func (src *source) parse(text []byte) error {
 	if err := document.Decode(&src.values); err != nil {
 		return err
 	}
-	src.written = make(map[string]string)
+	src.rawScalars = make(map[string]string)
 	pairs := document.Content[0].Content
 	for i := 0; i+1 < len(pairs); i += 2 {
 		if v := pairs[i+1]; v.Kind == yaml.ScalarNode && v.Tag != "!!null" {
-			src.written[pairs[i].Value] = v.Value
+			src.rawScalars[pairs[i].Value] = v.Value
 		}
 	}
 	return nil
@@ -133,13 +133,13 @@ func (src *source) parse(text []byte) error {
 
 func envSource() source {
 	src := source{
-		values:   make(map[string]any),
-		describe: func(key string) string { return "environment " + EnvName(key) },
-		unknown: func(key string) error {
+		values:         make(map[string]any),
+		describeOrigin: func(key string) string { return "environment " + EnvName(key) },
+		unknownKeyError: func(key string) error {
 			if name := nearestSetting(key); name != "" {
 				return fmt.Errorf("unknown setting %s in the environment: did you mean %s?", EnvName(key), EnvName(name))
 			}
-			return fmt.Errorf("unknown setting %s in the environment: %s", EnvName(key), unknownAdvice)
+			return fmt.Errorf("unknown setting %s in the environment: %s", EnvName(key), unknownSettingAdvice)
 		},
 	}
 	for _, variable := range os.Environ() {
@@ -154,20 +154,20 @@ func envSource() source {
 // flagSource holds the flags that were given; cobra has refused unknown ones
 // already.
 func flagSource(flags *pflag.FlagSet) source {
-	src := source{values: make(map[string]any), describe: func(key string) string { return "flag --" + key }}
+	src := source{values: make(map[string]any), describeOrigin: func(key string) string { return "flag --" + key }}
 	flags.Visit(func(f *pflag.Flag) {
-		if settingNamed(f.Name) != nil || f.Name == configKey {
+		if findSetting(f.Name) != nil || f.Name == configKey {
 			src.values[f.Name] = f.Value.String()
 		}
 	})
 	return src
 }
 
-// dropGone removes the settings of earlier versions, and says so where they had an effect.
-func (src source) dropGone(out io.Writer, s Scope) {
-	for _, old := range gone {
+// dropDeprecated removes the settings of earlier versions, and says so where they had an effect.
+func (src source) dropDeprecated(out io.Writer, s Scope) {
+	for _, old := range deprecatedSettings {
 		if _, given := src.values[old.Name]; given && old.Scope&s != 0 {
-			fmt.Fprintf(out, "Setting %s (%s) has been deprecated, %s\n", old.Name, src.describe(old.Name), old.Help)
+			fmt.Fprintf(out, "Setting %s (%s) has been deprecated, %s\n", old.Name, src.describeOrigin(old.Name), old.Help)
 		}
 		delete(src.values, old.Name)
 	}
@@ -178,26 +178,26 @@ func (src source) dropGone(out io.Writer, s Scope) {
 // a whole cluster.
 func (src source) mergeInto(merged Values, s Scope) error {
 	for _, key := range slices.Sorted(maps.Keys(src.values)) {
-		known := settingNamed(key)
-		if known == nil {
+		setting := findSetting(key)
+		if setting == nil {
 			if below, ok := src.values[key].(map[string]any); ok && len(below) > 0 {
 				key += "." + slices.Min(slices.Collect(maps.Keys(below)))
 			}
-			return src.unknown(key)
+			return src.unknownKeyError(key)
 		}
-		text, err := plainText(src.values[key], known.list)
-		value := Value{Text: text, Origin: src.describe(key)}
-		if written, ok := src.written[key]; ok && known.Kind.name && written != text {
+		text, err := yamlToFlagText(src.values[key], setting.isList)
+		value := Value{Text: text, Origin: src.describeOrigin(key)}
+		if written, ok := src.rawScalars[key]; ok && setting.Kind.verbatim && written != text {
 			value.Text, value.Former = written, text
 		}
 		if err == nil {
-			err = known.Kind.check(value.Text)
+			err = setting.Kind.validate(value.Text)
 		}
 		if err != nil {
-			return fmt.Errorf("setting %s is %q (%s): the value %w", key, text, src.describe(key), err)
+			return fmt.Errorf("setting %s is %q (%s): the value %w", key, text, src.describeOrigin(key), err)
 		}
-		if known.Scope&s != 0 {
-			value.Text = cmp.Or(listed(known.Kind.values, value.Text), value.Text)
+		if setting.Scope&s != 0 {
+			value.Text = cmp.Or(canonicalValue(setting.Kind.allowedValues, value.Text), value.Text)
 			merged[key] = value
 		}
 	}
@@ -205,18 +205,18 @@ func (src source) mergeInto(merged Values, s Scope) error {
 }
 
 var (
-	errNoValue  = errors.New("must not be empty: set a value or remove the key")
-	errNotPlain = errors.New("must be a single string, number or boolean")
-	errNotList  = errors.New("must be a string, number or boolean, or a list of these")
+	errNoValue   = errors.New("must not be empty: set a value or remove the key")
+	errNotScalar = errors.New("must be a single string, number or boolean")
+	errNotList   = errors.New("must be a string, number or boolean, or a list of these")
 )
 
-// plainText turns a YAML value into the text that a flag would have.
-func plainText(v any, list bool) (string, error) {
+// yamlToFlagText turns a YAML value into the text that a flag would have.
+func yamlToFlagText(v any, list bool) (string, error) {
 	items, isList := v.([]any)
 	if isList && list {
 		texts := make([]string, len(items))
 		for i, item := range items {
-			text, err := plainText(item, false)
+			text, err := yamlToFlagText(item, false)
 			if err != nil {
 				return "", errNotList
 			}
@@ -234,5 +234,5 @@ func plainText(v any, list bool) (string, error) {
 	case float64:
 		return strconv.FormatFloat(v, 'g', -1, 64), nil
 	}
-	return fmt.Sprint(v), errNotPlain
+	return fmt.Sprint(v), errNotScalar
 }

@@ -2,8 +2,8 @@ package settings
 
 import "stockade/cmd/stockade/suggest"
 
-// unknownAdvice ends the error for an unknown setting that resembles no known one.
-const unknownAdvice = "remove it, or run stockade config print to list all settings"
+// unknownSettingAdvice ends the error for an unknown setting that resembles no known one.
+const unknownSettingAdvice = "remove it, or run stockade config print to list all settings"
 
 // nearestSetting returns the name of the setting that key is probably a typo of, or "" if there is none. It never
 // returns a setting that weakens security.

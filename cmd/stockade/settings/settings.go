@@ -36,7 +36,7 @@ type Setting struct {
 	Default string // the default, as a user would write it; "" for none
 	Unset   string // what node and router use when it is not set, for the help text
 	Help    string // one sentence for the help text and docs/configuration.md
-	list    bool   // may be repeated, or given as a comma-separated list
+	isList  bool   // may be repeated, or given as a comma-separated list
 	// DevDefault is the default for dev where that differs.
 	DevDefault string
 }
@@ -83,82 +83,82 @@ const devShards = "2"
 
 // All has every setting, in the order of help and documentation.
 var All = []Setting{
-	{Name: "http", Scope: forServers, Kind: address, Default: "127.0.0.1:8400",
+	{Name: "http", Scope: forServers, Kind: listenAddrKind, Default: "127.0.0.1:8400",
 		Help: "listen address of the data port, which serves the reservation API"},
-	{Name: "ops", Scope: forServers, Kind: address, Default: "127.0.0.1:8401",
+	{Name: "ops", Scope: forServers, Kind: listenAddrKind, Default: "127.0.0.1:8401",
 		Help: "listen address of the admin port, which serves the admin API, console, health checks and metrics"},
-	{Name: "http-advertise", Scope: ForNode, Kind: reachable,
+	{Name: "http-advertise", Scope: ForNode, Kind: advertiseAddrKind,
 		Unset: "the --http address", Help: "data port address to advertise to clients. A node that listens on 0.0.0.0 advertises its private IP address by default"},
-	{Name: "ops-advertise", Scope: ForNode, Kind: reachable,
+	{Name: "ops-advertise", Scope: ForNode, Kind: advertiseAddrKind,
 		Unset: "the --ops address", Help: "admin port address to advertise to clients. A node that listens on 0.0.0.0 advertises its private IP address by default"},
-	{Name: "peer", Scope: forCluster, Kind: address, Default: "127.0.0.1:8402",
+	{Name: "peer", Scope: forCluster, Kind: listenAddrKind, Default: "127.0.0.1:8402",
 		Help: "listen address of the peer port, which carries Raft and internal RPC. If --initial-cluster lists this node, the address in that list replaces the default"},
-	{Name: "gossip", Scope: forServers, Kind: address, Unset: "node: peer port + 1; router: a random port",
+	{Name: "gossip", Scope: forServers, Kind: listenAddrKind, Unset: "node: peer port + 1; router: a random port",
 		Help: "listen address for gossip (TCP and UDP). Gossip is on if you set --gossip or --join, or if the peer port listens on an address other than loopback"},
-	{Name: "gossip-advertise", Scope: ForNode | ForRouter, Kind: reachableIP,
+	{Name: "gossip-advertise", Scope: ForNode | ForRouter, Kind: advertiseIPKind,
 		Help: "IP or IP:PORT at which other members reach the gossip port, if it differs from the listen address"},
-	{Name: "gossip-key-file", Scope: forServers, Kind: anyText("FILE"),
+	{Name: "gossip-key-file", Scope: forServers, Kind: textKind("FILE"),
 		Unset: "gossip-keys in the --certs directory", Help: "file with the gossip encryption keys, one base64 key per line. The first key encrypts outgoing messages. Use the same keys on all members"},
-	{Name: "gossip-allow", Scope: ForNode | ForRouter, Kind: netList, list: true,
+	{Name: "gossip-allow", Scope: ForNode | ForRouter, Kind: networkListKind, isList: true,
 		Unset: "all networks", Help: "networks from which gossip members are accepted"},
-	{Name: "certs", Scope: ForNode | ForRouter | ForCommands, Kind: anyText("DIR"),
+	{Name: "certs", Scope: ForNode | ForRouter | ForCommands, Kind: textKind("DIR"),
 		Help: "certificate directory from stockade certs create. A CLI command reads the CA certificate and an optional client certificate from it. A node or router uses it for TLS and gossip encryption"},
-	{Name: "accept-plain", Scope: ForNode | ForRouter, Kind: boolean, Default: "false",
+	{Name: "accept-plain", Scope: ForNode | ForRouter, Kind: boolKind, Default: "false",
 		Help: "with --certs, also accept connections without TLS. Use this only while you migrate a cluster to TLS"},
-	{Name: "zone", Scope: ForNode | ForRouter, Kind: identifier("ZONE"),
+	{Name: "zone", Scope: ForNode | ForRouter, Kind: identifierKind("ZONE"),
 		Help: "failure domain of this node, such as a rack or availability zone. Replicas are spread across zones. Routers accept this setting but ignore it"},
-	{Name: "data-dir", Scope: forCluster | ForDoctor, Kind: anyText("DIR"),
+	{Name: "data-dir", Scope: forCluster | ForDoctor, Kind: textKind("DIR"),
 		Help: "directory for the node's identity, write-ahead log and snapshots. Required for a node. Without it, stockade dev uses a temporary directory"},
-	{Name: "shards", Scope: forCluster, Kind: integer(1, maxShards), Default: strconv.Itoa(shard.DefaultShards), DevDefault: devShards,
+	{Name: "shards", Scope: forCluster, Kind: intKind(1, maxShards), Default: strconv.Itoa(shard.DefaultShards), DevDefault: devShards,
 		Help: "total number of shards. Fixed when the cluster is created"},
-	{Name: "in-use", Scope: forCluster, Kind: integer(1, maxShards), Default: "1",
+	{Name: "in-use", Scope: forCluster, Kind: intKind(1, maxShards), Default: "1",
 		Help: "number of active shards in a new cluster. Ignored after the cluster is created. With stockade dev --demo, all shards are active by default"},
-	{Name: "retention", Scope: forCluster, Kind: duration(minRetention, maxRetention), Default: short(shard.DefaultConfig().Retention),
+	{Name: "retention", Scope: forCluster, Kind: durationKind(minRetention, maxRetention), Default: formatDuration(shard.DefaultConfig().Retention),
 		Help: "retention period: minimum time for which the full record of a confirmed, canceled or expired reservation is kept. Fixed when the cluster is created"},
-	{Name: "returns-for", Scope: forCluster, Kind: duration(minRetention, maxReturnsFor), Default: "60d",
+	{Name: "returns-for", Scope: forCluster, Kind: durationKind(minRetention, maxReturnsFor), Default: "60d",
 		Help: "return window: how long sold units can be returned, and how long the idempotency keys of sales and stock movements are kept. To shorten the window of an existing cluster, use stockade cluster set instead"},
-	{Name: "snapshot-entries", Scope: forCluster, Kind: integer(minSnapshotEntries, maxSnapshotEntries), Default: strconv.FormatUint(shard.DefaultConfig().Storage.SnapshotAfter, 10),
+	{Name: "snapshot-entries", Scope: forCluster, Kind: intKind(minSnapshotEntries, maxSnapshotEntries), Default: strconv.FormatUint(shard.DefaultConfig().Storage.SnapshotAfter, 10),
 		Help: "number of new log entries that triggers a shard snapshot (checked every 30 to 60 s). The same number of entries stays in the log after a snapshot, so that slow replicas can catch up"},
-	{Name: "id", Scope: ForNode | ForRouter, Kind: identifier("ID"),
+	{Name: "id", Scope: ForNode | ForRouter, Kind: identifierKind("ID"),
 		Help: "permanent node ID. Required on the first start and verified on later starts. A router defaults to its hostname plus a random suffix"},
-	{Name: "initial-cluster", Scope: ForNode | ForRouter, Kind: memberList, list: true,
+	{Name: "initial-cluster", Scope: ForNode | ForRouter, Kind: memberListKind, isList: true,
 		Help: "nodes that form the cluster, as ID=PEER_ADDR,... Use the same list on each of these nodes"},
-	{Name: "join", Scope: ForNode | ForRouter, Kind: addrList, list: true,
+	{Name: "join", Scope: ForNode | ForRouter, Kind: addrListKind, isList: true,
 		Help: "gossip addresses of one or more cluster members. Hostnames are resolved again on each attempt"},
-	{Name: "nodes", Scope: ForDev, Kind: integer(1, MaxDevNodes), Default: "3",
+	{Name: "nodes", Scope: ForDev, Kind: intKind(1, MaxDevNodes), Default: "3",
 		Help: "number of nodes to run"},
-	{Name: "seed", Scope: ForDev, Kind: seedList, Default: "demo=1000", list: true,
+	{Name: "seed", Scope: ForDev, Kind: seedListKind, Default: "demo=1000", isList: true,
 		Help: `SKU to create at startup if it does not exist, as SKU=UNITS (repeatable), or "none"`},
-	{Name: "demo", Scope: ForDev, Kind: boolean, Default: "false",
+	{Name: "demo", Scope: ForDev, Kind: boolKind, Default: "false",
 		Help: "simulate a flash sale, and allow killing and restarting nodes from the console"},
-	{Name: "addr-file", Scope: forServers, Kind: anyText("FILE"),
+	{Name: "addr-file", Scope: forServers, Kind: textKind("FILE"),
 		Help: "write the listen addresses to this file as JSON once the process is ready"},
-	{Name: "insecure", Scope: forServers, Kind: boolean, Default: "false",
+	{Name: "insecure", Scope: forServers, Kind: boolKind, Default: "false",
 		Help: "allow listening on non-loopback addresses without TLS or required authentication"},
-	{Name: "stop-timeout", Scope: forServers, Kind: duration(time.Second, maxStopTimeout), Default: "35s", DevDefault: "15s",
+	{Name: "stop-timeout", Scope: forServers, Kind: durationKind(time.Second, maxStopTimeout), Default: "35s", DevDefault: "15s",
 		Help: "time limit for a graceful shutdown, during which the process finishes its requests and transfers leadership. The default allows for requests that wait up to 30 s for stock"},
-	{Name: "log-format", Scope: forServers, Kind: oneOf("text", "json"), Default: "text",
+	{Name: "log-format", Scope: forServers, Kind: enumKind("text", "json"), Default: "text",
 		Help: "format of the log, which is written to standard error"},
-	{Name: "log-level", Scope: forServers, Kind: oneOf("debug", "info", "warn", "error"), Default: "info", DevDefault: "warn",
+	{Name: "log-level", Scope: forServers, Kind: enumKind("debug", "info", "warn", "error"), Default: "info", DevDefault: "warn",
 		Help: "minimum log level"},
-	{Name: "timer-slack", Scope: forServers, Kind: duration(0, time.Second), Default: "1ms",
+	{Name: "timer-slack", Scope: forServers, Kind: durationKind(0, time.Second), Default: "1ms",
 		Help: "how long Linux may delay this process's timers. A longer delay means fewer wakeups and less CPU time. Use 0 to keep the system's value"},
-	{Name: "otlp", Scope: forServers, Kind: receiver,
+	{Name: "otlp", Scope: forServers, Kind: optionalURLKind,
 		Help: "base URL of an OTLP/HTTP receiver, such as http://127.0.0.1:4318. Only requests whose traceparent header has the sampled flag are traced"},
-	{Name: "token", Scope: ForCommands, Kind: anyText("TOKEN|@FILE"),
+	{Name: "token", Scope: ForCommands, Kind: textKind("TOKEN|@FILE"),
 		Help: "API token, or @FILE to read the token from a file. Prefer a file, because other users of this machine can see command-line flags"},
-	{Name: "ops-url", Scope: ForCommands, Kind: httpURLs, Default: "http://127.0.0.1:8401", list: true,
+	{Name: "ops-url", Scope: ForCommands, Kind: urlListKind, Default: "http://127.0.0.1:8401", isList: true,
 		Help: "base URL of the admin port. The default uses https if --certs is set. If you list several URLs, a command tries the next one when a node is unreachable. The health and bench commands are exceptions, and do not fail over"},
 }
 
-// gone are settings of earlier versions that have no effect any more. Old command lines, environments and
+// deprecatedSettings are settings of earlier versions that have no effect any more. Old command lines, environments and
 // files still work with them; Help says what became of them.
-var gone = []Setting{
+var deprecatedSettings = []Setting{
 	{Name: "log-store", Scope: forCluster, Help: "it has no effect because all replicas on a node share one write-ahead log"},
 }
 
-// settingNamed finds a setting; nil when there is none.
-func settingNamed(name string) *Setting {
+// findSetting finds a setting; nil when there is none.
+func findSetting(name string) *Setting {
 	for i := range All {
 		if All[i].Name == name {
 			return &All[i]
@@ -167,13 +167,13 @@ func settingNamed(name string) *Setting {
 	return nil
 }
 
-// inScope lists the settings that commands of a scope know.
-func inScope(s Scope) []*Setting {
-	var known []*Setting
+// settingsInScope lists the settings that commands of a scope know.
+func settingsInScope(s Scope) []*Setting {
+	var matching []*Setting
 	for i := range All {
 		if All[i].Scope&s != 0 {
-			known = append(known, &All[i])
+			matching = append(matching, &All[i])
 		}
 	}
-	return known
+	return matching
 }

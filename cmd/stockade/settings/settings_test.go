@@ -13,7 +13,7 @@ import (
 	"stockade/internal/testutil/fuzzing"
 )
 
-func TestNearest(t *testing.T) {
+func TestNearestSetting(t *testing.T) {
 	for _, tc := range []struct{ typed, want string }{
 		{"htp", "http"}, {"data_dir", "data-dir"}, {"initialcluster", "initial-cluster"}, {"log-levl", "log-level"},
 		{"seeds", "seed"}, {"x", ""}, {"", ""}, {"service-host", ""}, {"insecur", ""}, {"accept-plan", ""},
@@ -32,7 +32,7 @@ func TestSettingsAreWellFormed(t *testing.T) {
 			t.Errorf("%s is there twice", s.Name)
 		}
 		seen[s.Name] = true
-		if err := s.Kind.check(s.Default); err != nil {
+		if err := s.Kind.validate(s.Default); err != nil {
 			t.Errorf("the default of %s is %q, but it %v", s.Name, s.Default, err)
 		}
 		if s.Scope == 0 || s.Help == "" || strings.HasSuffix(s.Help, ".") {
@@ -46,8 +46,8 @@ func TestSettingsAreWellFormed(t *testing.T) {
 // gives up on repeated aliases after some 250 KiB. A flag is only copied and cut into
 // items, which took 25 bytes per byte.
 const (
-	configPerByte, configAlways = 1536, 512 << 10
-	flagPerByte                 = 64
+	configAllocPerByte, configAllocBase = 1536, 512 << 10
+	flagAllocPerByte                    = 64
 )
 
 // FuzzConfigFile reads a configuration file. Accepted settings must be usable: the typed
@@ -74,18 +74,18 @@ func FuzzConfigFile(f *testing.F) {
 			}
 			var loaded Values
 			var err error
-			fuzzing.InProportion(t, []byte(text), configPerByte, configAlways, func() { loaded, err = Load(flags, s) })
+			fuzzing.InProportion(t, []byte(text), configAllocPerByte, configAllocBase, func() { loaded, err = Load(flags, s) })
 			if err == nil {
-				useSettings(loaded)
+				readAllSettings(loaded)
 			}
 		}
 	})
 }
 
-// useSettings reads every setting as the type it has.
-func useSettings(s Values) {
+// readAllSettings reads every setting as the type it has.
+func readAllSettings(s Values) {
 	for name := range s {
-		switch arg := settingNamed(name).Kind.Arg; {
+		switch arg := findSetting(name).Kind.Arg; {
 		case arg == "N":
 			s.Number(name)
 		case arg == "SPAN":
@@ -119,16 +119,16 @@ func FuzzSettings(f *testing.F) {
 			}
 			var loaded Values
 			var err error
-			fuzzing.InProportion(t, []byte(text), flagPerByte, configAlways, func() { loaded, err = Load(flags, s) })
+			fuzzing.InProportion(t, []byte(text), flagAllocPerByte, configAllocBase, func() { loaded, err = Load(flags, s) })
 			if err == nil {
-				useSettings(loaded)
+				readAllSettings(loaded)
 			}
 		}
 	})
 }
 
-// TestAsPeopleWriteIt: names stay as they are written, and what can mean one thing only is taken.
-func TestAsPeopleWriteIt(t *testing.T) {
+// TestLenientValueSyntax: names stay as they are written, and what can mean one thing only is taken.
+func TestLenientValueSyntax(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "stockade.yaml")
 	file := "id: 010\nzone: 1e3\ninitial-cluster: 010=10.0.0.1:8402\nlog-level: INFO\ninsecure: True\nshards: 0x3\nstop-timeout: 45 seconds\nretention: 0.5 hours\nreturns-for: 1 week 2d\n"
 	if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
@@ -149,15 +149,15 @@ func TestAsPeopleWriteIt(t *testing.T) {
 	if s.Span("stop-timeout") != 45*time.Second || s.Span("retention") != 30*time.Minute || s.Span("returns-for") != 9*24*time.Hour {
 		t.Errorf("%v, %v, %v", s.Span("stop-timeout"), s.Span("retention"), s.Span("returns-for"))
 	}
-	for _, kind := range All { // an error's example must be allowed
-		if _, example, ok := strings.Cut(fmt.Sprint(kind.Kind.check("soon")), "such as "); ok && kind.Kind.Arg == "SPAN" && kind.Kind.check(example) != nil {
-			t.Errorf("%s: %v", kind.Name, kind.Kind.check(example))
+	for _, setting := range All { // an error's example must be allowed
+		if _, example, ok := strings.Cut(fmt.Sprint(setting.Kind.validate("soon")), "such as "); ok && setting.Kind.Arg == "SPAN" && setting.Kind.validate(example) != nil {
+			t.Errorf("%s: %v", setting.Name, setting.Kind.validate(example))
 		}
 	}
 }
 
-// TestTokenOfPowerShell: what Windows writes with > is UTF-16.
-func TestTokenOfPowerShell(t *testing.T) {
+// TestUTF16TokenFile: what Windows writes with > is UTF-16.
+func TestUTF16TokenFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(path, []byte("\xFF\xFEs\x00t\x00\r\x00\n\x00"), 0o600); err != nil {
 		t.Fatal(err)

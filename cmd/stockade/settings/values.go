@@ -41,14 +41,14 @@ func (s Values) Text(name string) string {
 
 func (s Values) Yes(name string) bool { return s.Text(name) == "true" }
 
-func (s Values) Number(name string) int                   { return parsed(s, name, strconv.Atoi) }
-func (s Values) Span(name string) time.Duration           { return parsed(s, name, parseSpan) }
+func (s Values) Number(name string) int                   { return mustParse(s, name, strconv.Atoi) }
+func (s Values) Span(name string) time.Duration           { return mustParse(s, name, parseDuration) }
 func (s Values) List(name string) []string                { return splitList(s.Text(name)) }
-func (s Values) Networks(name string) []netip.Prefix      { return parsed(s, name, parseNetworks) }
-func (s Values) Members(name string) []clusterconfig.Peer { return parsed(s, name, parseMembers) }
-func (s Values) Seeds(name string) []Seed                 { return parsed(s, name, parseSeeds) }
+func (s Values) Networks(name string) []netip.Prefix      { return mustParse(s, name, parseNetworks) }
+func (s Values) Members(name string) []clusterconfig.Peer { return mustParse(s, name, parseMembers) }
+func (s Values) Seeds(name string) []Seed                 { return mustParse(s, name, parseSeeds) }
 
-func parsed[T any](s Values, name string, parse func(string) (T, error)) T {
+func mustParse[T any](s Values, name string, parse func(string) (T, error)) T {
 	v, err := parse(s.Text(name))
 	if err != nil {
 		panic("stockade: setting " + name + " was not validated: " + err.Error())
@@ -69,9 +69,9 @@ func (s Values) Given(name string) bool { return s[name].Origin != defaultOrigin
 // For returns a copy that has all settings of another command, with their defaults.
 func (s Values) For(other Scope) Values {
 	all := maps.Clone(s)
-	for _, known := range inScope(other) {
-		if _, ok := all[known.Name]; !ok {
-			all[known.Name] = Value{Text: known.defaultFor(other), Origin: defaultOrigin}
+	for _, setting := range settingsInScope(other) {
+		if _, ok := all[setting.Name]; !ok {
+			all[setting.Name] = Value{Text: setting.defaultFor(other), Origin: defaultOrigin}
 		}
 	}
 	return all

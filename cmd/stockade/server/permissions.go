@@ -20,12 +20,12 @@ func WithOwner(err error) error {
 		return err
 	}
 	path := denied.Path
-	info, unseen := os.Stat(path)
-	for unseen != nil && path != filepath.Dir(path) { // it is a directory above that is closed
+	info, statErr := os.Stat(path)
+	for statErr != nil && path != filepath.Dir(path) { // it is a directory above that is closed
 		path = filepath.Dir(path)
-		info, unseen = os.Stat(path)
+		info, statErr = os.Stat(path)
 	}
-	if unseen != nil {
+	if statErr != nil {
 		return err
 	}
 	owner, known := platform.Owner(info)

@@ -14,8 +14,8 @@ import (
 	"stockade/router/api"
 )
 
-func newSetCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+func newClusterSetCommand() *cobra.Command {
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "set returns-for SPAN",
 		Short: "Set the cluster's return window",
 		Long: `Set the return window of the whole cluster. The return window is how long sold units
@@ -32,52 +32,52 @@ you must pass --yes to shorten the window.`,
 		Args:      cobra.ExactArgs(2),
 		ValidArgs: []string{"returns-for"},
 	})
-	request := func(args []string, dry string) (admin.Request, error) {
+	request := func(args []string, dryRun string) (admin.Request, error) {
 		var span settings.Span
 		if args[0] != "returns-for" {
-			return admin.Request{}, usagef(cmd, "unknown cluster setting %q: the only one is returns-for", args[0])
+			return admin.Request{}, usageErrorf(cmd, "unknown cluster setting %q: the only one is returns-for", args[0])
 		}
 		if err := span.Set(args[1]); err != nil {
-			return admin.Request{}, usagef(cmd, "invalid value %q for SPAN: %v", args[1], err)
+			return admin.Request{}, usageErrorf(cmd, "invalid value %q for SPAN: %v", args[1], err)
 		}
 		body := api.ReturnsForRequest{Seconds: int64(time.Duration(span) / time.Second)}
-		return admin.Request{Method: http.MethodPut, Path: "/v1/cluster/returns-for", Query: map[string]string{"dry_run": dry}, Body: body}, nil
+		return admin.Request{Method: http.MethodPut, Path: "/v1/cluster/returns-for", Query: map[string]string{"dry_run": dryRun}, Body: body}, nil
 	}
-	tell := func(cmd *cobra.Command, w io.Writer, args []string) (words string, err error) {
+	preview := func(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
 		r, err := request(args, "1")
 		if err != nil {
 			return "", err
 		}
-		would, err := answerTo[api.ReturnsFor](cmd, r)
+		planned, err := fetchJSON[api.ReturnsFor](cmd, r)
 		if err != nil {
 			return "", err
 		}
-		fmt.Fprintf(w, "The return window would change from %s to %s. Up to %s sales would be purged permanently.\n", inWords(would.WasSeconds), inWords(would.Seconds), grouped(int64(would.Forgets)))
-		if would.Seconds >= would.WasSeconds && would.Forgets == 0 {
+		fmt.Fprintf(w, "The return window would change from %s to %s. Up to %s sales would be purged permanently.\n", formatSeconds(planned.WasSeconds), formatSeconds(planned.Seconds), formatThousands(int64(planned.Forgets)))
+		if planned.Seconds >= planned.WasSeconds && planned.Forgets == 0 {
 			return "", nil
 		}
-		return inWords(would.Seconds), nil
+		return formatSeconds(planned.Seconds), nil
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r, err := request(args, "")
 		if yes, _ := cmd.Flags().GetBool("yes"); err == nil && !yes && !isTerminal(cmd.InOrStdin()) {
-			var words string
-			if words, err = tell(cmd, cmd.ErrOrStderr(), args); words != "" {
+			var phrase string
+			if phrase, err = preview(cmd, cmd.ErrOrStderr(), args); phrase != "" {
 				err = errors.New("the return window was not changed: shortening it requires --yes")
 			}
 		}
 		if err != nil {
 			return err
 		}
-		return ask(cmd, r, func(w io.Writer, done *api.ReturnsFor) {
-			fmt.Fprintf(w, "Return window: %s\n", inWords(done.Seconds))
+		return fetchAndPrint(cmd, r, func(w io.Writer, applied *api.ReturnsFor) {
+			fmt.Fprintf(w, "Return window: %s\n", formatSeconds(applied.Seconds))
 		})
 	}
-	return afterQuestion(cmd, tell)
+	return withConfirmation(cmd, preview)
 }
 
-// inWords writes seconds in the largest unit that they are a whole number of: "60m" and "60d" look too much alike.
-func inWords(seconds int64) string {
+// formatSeconds writes seconds in the largest unit that they are a whole number of: "60m" and "60d" look too much alike.
+func formatSeconds(seconds int64) string {
 	if seconds == 0 {
 		return "an unknown duration"
 	}

@@ -6,17 +6,17 @@ import (
 	"testing"
 )
 
-// TestKeyMistakes has a clear line for each. TestOperations changes keys as one should.
-func TestKeyMistakes(t *testing.T) {
+// TestGossipKeyErrors has a clear line for each. TestOperations changes keys as one should.
+func TestGossipKeyErrors(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "keys")
-	r := runArgs(t, "cluster", "keys", "add", "--gossip-key-file", file)
+	r := runCLI(t, "cluster", "keys", "add", "--gossip-key-file", file)
 	r.Expect(t, exitOK)
 	name, _, _ := strings.Cut(r.Stdout, " ")
-	for says, args := range map[string]string{
+	for wantError, args := range map[string]string{
 		"--gossip-key-file is required":    "list",
 		"no key named \"nobody\"":          "use nobody --gossip-key-file " + file,
 		"the key is in use for encryption": "remove " + name + " --gossip-key-file " + file,
 	} {
-		runArgs(t, append([]string{"cluster", "keys"}, strings.Fields(args)...)...).Expect(t, exitError, says)
+		runCLI(t, append([]string{"cluster", "keys"}, strings.Fields(args)...)...).Expect(t, exitError, wantError)
 	}
 }

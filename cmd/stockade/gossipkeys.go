@@ -12,7 +12,7 @@ import (
 	"stockade/shard/cluster/gossip"
 )
 
-func newKeysCommand() *cobra.Command {
+func newGossipKeysCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "keys",
 		Short: "Manage gossip encryption keys",
@@ -43,11 +43,11 @@ The commands identify each key by a short name that does not reveal the key.`,
 		if err != nil {
 			return err
 		}
-		return printKeys(cmd, keys)
+		return printGossipKeyNames(cmd, keys)
 	}
 	change := func(use, short string, do func(*gossip.Keys, []byte) error) *cobra.Command {
 		return &cobra.Command{Use: use + " NAME", Short: short, Args: cobra.ExactArgs(1), RunE: func(cmd *cobra.Command, args []string) error {
-			keys, err := readKeys(*path)
+			keys, err := readGossipKeys(*path)
 			if err != nil {
 				return err
 			}
@@ -60,15 +60,15 @@ The commands identify each key by a short name that does not reveal the key.`,
 	}
 	cmd.AddCommand(
 		&cobra.Command{Use: "list", Short: "List the key names, starting with the primary key", RunE: func(cmd *cobra.Command, _ []string) error {
-			keys, err := readKeys(*path)
+			keys, err := readGossipKeys(*path)
 			if err != nil {
 				return err
 			}
-			return printKeys(cmd, keys)
+			return printGossipKeyNames(cmd, keys)
 		}},
 		&cobra.Command{Use: "add", Short: "Generate a key and add it to the accepted keys", RunE: func(cmd *cobra.Command, _ []string) error {
 			key := gossip.NewKey()
-			keys, err := readKeys(*path)
+			keys, err := readGossipKeys(*path)
 			switch {
 			case err == nil:
 				err = keys.Add(key)
@@ -78,33 +78,33 @@ The commands identify each key by a short name that does not reveal the key.`,
 			return save(cmd, keys, err)
 		}},
 		change("use", "Make a key the primary key, which encrypts outgoing gossip", (*gossip.Keys).Use),
-		destructive(change("remove", "Remove a key from the accepted keys", (*gossip.Keys).Remove)),
+		markDestructive(change("remove", "Remove a key from the accepted keys", (*gossip.Keys).Remove)),
 	)
 	return cmd
 }
 
-// readKeys reads the file that --gossip-key-file names.
-func readKeys(path string) (*gossip.Keys, error) {
+// readGossipKeys reads the file that --gossip-key-file names.
+func readGossipKeys(path string) (*gossip.Keys, error) {
 	if path == "" {
 		return nil, errors.New("--gossip-key-file is required")
 	}
 	return gossip.ReadKeys(path)
 }
 
-// keyNames are the names of the keys in a file.
-type keyNames struct {
+// gossipKeyNames are the names of the keys in a file.
+type gossipKeyNames struct {
 	SendsWith string   `json:"sends_with"`
 	Accepts   []string `json:"accepts"`
 }
 
-// printKeys prints the keys' names.
-func printKeys(cmd *cobra.Command, keys *gossip.Keys) error {
-	var names keyNames
+// printGossipKeyNames prints the keys' names.
+func printGossipKeyNames(cmd *cobra.Command, keys *gossip.Keys) error {
+	var names gossipKeyNames
 	for _, key := range keys.All() {
 		names.Accepts = append(names.Accepts, gossip.KeyName(key))
 	}
 	names.SendsWith = names.Accepts[0]
-	return output(cmd, names, func(w io.Writer, names keyNames) {
+	return printDocument(cmd, names, func(w io.Writer, names gossipKeyNames) {
 		fmt.Fprintf(w, "%s (primary)\n", names.SendsWith)
 		for _, name := range names.Accepts[1:] {
 			fmt.Fprintln(w, name)

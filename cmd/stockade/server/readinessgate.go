@@ -11,21 +11,21 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// gate answers "not ready" until open is called. A server listens before it can
+// readinessGate answers "not ready" until open is called. A server listens before it can
 // serve, because a node may wait for others at its first start. It is safe for
 // concurrent use.
-type gate struct {
-	behind  atomic.Pointer[http.Handler]
-	leaving atomic.Bool // clients shall take their next request elsewhere
+type readinessGate struct {
+	handler          atomic.Pointer[http.Handler]
+	closeConnections atomic.Bool // clients shall take their next request elsewhere
 }
 
 // open lets requests through to h.
-func (g *gate) open(h http.Handler) { g.behind.Store(&h) }
+func (g *readinessGate) open(h http.Handler) { g.handler.Store(&h) }
 
 // ServeAsync implements eventloop.Handler.
-func (g *gate) ServeAsync(x *eventloop.Exchange) bool {
-	x.Response.Close = g.leaving.Load() // see part
-	if h := g.behind.Load(); h != nil {
+func (g *readinessGate) ServeAsync(x *eventloop.Exchange) bool {
+	x.Response.Close = g.closeConnections.Load() // see part
+	if h := g.handler.Load(); h != nil {
 		if h, ok := (*h).(eventloop.Handler); ok {
 			return h.ServeAsync(x)
 		}
@@ -33,18 +33,18 @@ func (g *gate) ServeAsync(x *eventloop.Exchange) bool {
 	return false
 }
 
-// part has the connection closed after the answer when the process is about to stop: one that a
+// closeConnectionIfStopping has the connection closed after the answer when the process is about to stop: one that a
 // client uses again could be closed while a request is on its way.
-func (g *gate) part(w http.ResponseWriter) {
-	if g.leaving.Load() {
+func (g *readinessGate) closeConnectionIfStopping(w http.ResponseWriter) {
+	if g.closeConnections.Load() {
 		w.Header().Set("Connection", "close")
 	}
 }
 
 // ServeHTTP implements http.Handler.
-func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	g.part(w)
-	if h := g.behind.Load(); h != nil {
+func (g *readinessGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	g.closeConnectionIfStopping(w)
+	if h := g.handler.Load(); h != nil {
 		(*h).ServeHTTP(w, r)
 		return
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 func newSKUPreordersCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:        "preorders [SKU]",
 		SuggestFor: []string{"backorders", "ready"},
 		Short:      "List pre-orders that are ready to ship",
@@ -29,17 +29,17 @@ prints one line of JSON per order.`,
 	})
 	waiting := cmd.Flags().Bool("waiting", false, "list the pre-orders that are still waiting for stock instead")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		query := map[string]string{"preorders": "ready", "limit": strconv.Itoa(listPage)}
+		query := map[string]string{"preorders": "ready", "limit": strconv.Itoa(listPageSize)}
 		if *waiting {
 			query["preorders"] = "waiting"
 		}
 		if len(args) > 0 {
-			if _, err := fetch(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "")}); err != nil {
+			if _, err := callAPI(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "")}); err != nil {
 				return err // a typing error must not look like an empty list
 			}
 			query["sku"] = args[0]
 		}
-		return listAll(cmd, "/v1/reservations", query, func(w io.Writer, all []api.Reservation) { showPreorders(w, all, *waiting) })
+		return printAllPages(cmd, "/v1/reservations", query, func(w io.Writer, all []api.Reservation) { showPreorders(w, all, *waiting) })
 	}
 	return cmd
 }
@@ -58,13 +58,13 @@ func showPreorders(w io.Writer, all []api.Reservation, waiting bool) {
 	for _, r := range all {
 		last := r.ReadyAt.String()
 		if waiting {
-			last = linesText(r.Backordered)
+			last = formatCartLines(r.Backordered)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.ID, r.EndedAt, linesText(r.Lines), last)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.ID, r.EndedAt, formatCartLines(r.Lines), last)
 	}
 }
 
-func linesText(lines []api.Line) string {
+func formatCartLines(lines []api.Line) string {
 	var all []string
 	for _, l := range lines {
 		if l.Quantity > 0 {

@@ -16,7 +16,7 @@ import (
 )
 
 func newSKUHistoryCommand() *cobra.Command {
-	cmd := withAPI(&cobra.Command{
+	cmd := withAPIFlags(&cobra.Command{
 		Use:   "history SKU",
 		Short: "Show a SKU's sales history",
 		Long: `Show a SKU's sales history. Each row covers one interval. It shows the units that
@@ -37,36 +37,36 @@ last ten seconds are lost.`,
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		query := make(map[string]string)
 		for name, text := range map[string]string{"since": *since, "until": *until} {
-			at, err := ago(text)
+			at, err := resolveRelativeTime(text)
 			if err != nil {
-				return usagef(cmd, "invalid value %q for --%s: must be a time such as 2026-11-27T20:00:00+01:00, or a duration such as 2h", text, name)
+				return usageErrorf(cmd, "invalid value %q for --%s: must be a time such as 2026-11-27T20:00:00+01:00, or a duration such as 2h", text, name)
 			}
 			query[name] = at
 		}
 		if step != 0 {
 			query["step"] = fmt.Sprint(int64(time.Duration(step) / time.Second))
 		}
-		return ask(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/history"), Query: query}, showHistory)
+		return fetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/history"), Query: query}, showHistory)
 	}
 	return cmd
 }
 
-// ago turns how long ago something was into its time; a time stays one.
-func ago(text string) (string, error) {
-	var long settings.Span
+// resolveRelativeTime turns how long ago something was into its time; a time stays one.
+func resolveRelativeTime(text string) (string, error) {
+	var duration settings.Span
 	if text == "" {
 		return "", nil
 	}
-	if long.Set(text) != nil {
+	if duration.Set(text) != nil {
 		return text, new(api.Time).UnmarshalText([]byte(text))
 	}
-	return api.TimeOf(time.Now().Add(-time.Duration(long))).String(), nil
+	return api.TimeOf(time.Now().Add(-time.Duration(duration))).String(), nil
 }
 
 // showHistory prints a history for people, in their time.
 func showHistory(w io.Writer, h *api.History) {
 	if len(h.Data) > 0 {
-		showSale(w, h)
+		showHistoryRows(w, h)
 	} else {
 		fmt.Fprintln(w, "No reservations, sales or rejections in this period. The last ten seconds are not available yet. To see the full history, use --since 60d.")
 	}
@@ -75,19 +75,19 @@ func showHistory(w io.Writer, h *api.History) {
 	}
 }
 
-func showSale(w io.Writer, h *api.History) {
+func showHistoryRows(w io.Writer, h *api.History) {
 	codes := make(map[string]int64)
 	fmt.Fprintln(w, "TIME\tRESERVED\tSOLD\tRELEASED\tAVAILABLE\tREJECTED\tRETURNED")
 	for i := range h.Data {
 		r := &h.Data[i]
-		refused := int64(0)
+		rejected := int64(0)
 		for code, n := range r.Answers {
 			if codes[code] += n; code != "ok" {
-				refused += n
+				rejected += n
 			}
 		}
 		at := r.At.Time().Local().Format(time.DateTime)
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%d\n", at, r.Held, r.Sold, r.Freed, r.Available, refused, r.Returned)
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%d\n", at, r.Held, r.Sold, r.Freed, r.Available, rejected, r.Returned)
 	}
 	if h.SoldOutAt != 0 {
 		fmt.Fprintf(w, "\nSold out at %s\n", h.SoldOutAt.Time().Local().Format(time.DateTime))

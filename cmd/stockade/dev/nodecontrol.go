@@ -1,0 +1,60 @@
+package dev
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+// restartTimeout bounds the start of a node that was killed.
+const restartTimeout = 30 * time.Second
+
+// nodeControlHandler lets the console that a node of a demo serves kill the other nodes, and bring them
+// back.
+func (c *cluster) nodeControlHandler(self int) http.Handler {
+	change := func(do func(i int) error) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			for i := range c.nodes {
+				if i == self || nodeID(i) != r.PathValue("node") {
+					continue
+				}
+				if err := c.Hold(func() error { return do(i) }); err != nil {
+					http.Error(w, err.Error(), http.StatusConflict)
+					return
+				}
+				w.WriteHeader(http.StatusNoContent)
+				return
+			}
+			http.Error(w, "the node does not exist, or it is the node that serves this console", http.StatusNotFound)
+		}
+	}
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /v1/demo/{node}/kill", change(c.killNode))
+	mux.HandleFunc("POST /v1/demo/{node}/start", change(c.restartNode))
+	return mux
+}
+
+func (c *cluster) killNode(i int) error {
+	if n := &c.nodes[i]; n.service != nil {
+		c.Kill(n.service)
+		n.service = nil
+	}
+	return nil
+}
+
+// restartNode starts a killed node again, at its addresses and with its data.
+func (c *cluster) restartNode(i int) error {
+	if c.nodes[i].service != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), restartTimeout)
+	defer cancel()
+	if err := c.openNode(ctx, i); err != nil {
+		return err
+	}
+	err := c.nodes[i].service.StartNode(ctx, c.initialPeers...)
+	if err != nil {
+		_ = c.killNode(i) // the first error matters more
+	}
+	return err
+}

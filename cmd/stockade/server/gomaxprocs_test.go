@@ -1,0 +1,28 @@
+package server
+
+import (
+	"testing"
+	"time"
+)
+
+func TestProcsTunerFollowsLoad(t *testing.T) {
+	f := procsTuner{useAllCores: true}
+	for i, step := range []struct {
+		used, elapsed time.Duration
+		all           bool
+	}{
+		{90 * time.Millisecond, 100 * time.Millisecond, true},
+		{10 * time.Millisecond, scaleDownDelay / 2, true}, // not for long enough
+		{90 * time.Millisecond, 100 * time.Millisecond, true},
+		{10 * time.Millisecond, scaleDownDelay / 2, true},
+		{10 * time.Millisecond, scaleDownDelay / 2, false},
+		{80 * time.Millisecond, 100 * time.Millisecond, false},
+		{95 * time.Millisecond, 100 * time.Millisecond, true}, // at once
+		{10 * time.Millisecond, 100 * time.Millisecond, true},
+	} {
+		before := f.useAllCores
+		if changed := f.update(step.used, step.elapsed); f.useAllCores != step.all || changed != (before != step.all) {
+			t.Errorf("step %d: all %v, changed %v", i, f.useAllCores, changed)
+		}
+	}
+}
