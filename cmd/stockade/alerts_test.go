@@ -19,15 +19,14 @@ var (
 	labelMatcher   = regexp.MustCompile(`(\w+)(=~|!=|=)"([^"]*)"`)
 )
 
-// checkAlerts: each selector of an alert finds a series in a cluster where
-// nothing has happened. increase() and rate() do not see the first step of a counter that
-// begins to exist with it.
+// checkAlerts checks that every selector in the alert rules matches a series of an idle cluster. A counter must
+// exist before its first increment, because increase() and rate() would otherwise miss that increment.
 func checkAlerts(t *testing.T, nodes []*server.Service) {
 	t.Helper()
 	for _, r := range alertrules.Load(t) {
 		for _, s := range seriesSelector.FindAllStringSubmatch(r.Expr, -1) {
 			if strings.HasPrefix(s[1], "stockade_sink_") {
-				continue // of stockade events: the table of metrics has it
+				continue // "stockade events" exports these. TestMetricsPage covers them.
 			}
 			await.Eventually(t, r.Alert+r.Record+" finds "+s[0], clitest.Timeout, func() error {
 				for _, p := range nodes {
@@ -44,8 +43,8 @@ func checkAlerts(t *testing.T, nodes []*server.Service) {
 	}
 }
 
-// matchesSeries reports whether a line of /metrics is a series with this name that fits
-// the label matchers.
+// matchesSeries reports whether a line of /metrics is a series with the given name that satisfies the label
+// matchers.
 func matchesSeries(name, matchers, line string) bool {
 	labels, ok := strings.CutPrefix(line, name)
 	if !ok || labels[0] != '{' && labels[0] != ' ' {

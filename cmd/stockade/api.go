@@ -12,14 +12,14 @@ import (
 	"stockade/cmd/stockade/settings"
 )
 
-// withAPIFlags gives a command that asks the administration API the flags for that.
+// withAPIFlags adds the flags of a command that calls the admin API, including --json, and returns the command.
 func withAPIFlags(cmd *cobra.Command) *cobra.Command {
 	settings.AddFlags(cmd, settings.ForCommands)
 	cmd.Flags().Bool("json", false, "print the response as JSON")
 	return cmd
 }
 
-// fetchAndPrint sends a request and prints its answer.
+// fetchAndPrint sends a request to the admin API and prints the response with printResponse.
 func fetchAndPrint[T any](cmd *cobra.Command, r admin.Request, show func(io.Writer, *T)) error {
 	body, err := callAPI(cmd, r)
 	if err != nil {
@@ -28,7 +28,7 @@ func fetchAndPrint[T any](cmd *cobra.Command, r admin.Request, show func(io.Writ
 	return printResponse(cmd, body, show)
 }
 
-// fetchJSON sends a request and reads its answer.
+// fetchJSON sends a request to the admin API and decodes the JSON response into a new T.
 func fetchJSON[T any](cmd *cobra.Command, r admin.Request) (*T, error) {
 	body, err := callAPI(cmd, r)
 	document := new(T)
@@ -38,7 +38,8 @@ func fetchJSON[T any](cmd *cobra.Command, r admin.Request) (*T, error) {
 	return document, err
 }
 
-// printResponse prints an answer: as it came with --json, else by show.
+// printResponse prints a response body. With --json, it prints the body unchanged. Otherwise, it decodes the body
+// and formats it with show.
 func printResponse[T any](cmd *cobra.Command, body []byte, show func(io.Writer, *T)) error {
 	if wantsJSON(cmd) {
 		_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s\n", bytes.TrimSpace(body))
@@ -51,7 +52,7 @@ func printResponse[T any](cmd *cobra.Command, body []byte, show func(io.Writer, 
 	return printDocument(cmd, document, show)
 }
 
-// decodeResponse reads the document that a node answered with.
+// decodeResponse decodes the JSON body of a response into document.
 func decodeResponse(body []byte, document any) error {
 	if err := json.Unmarshal(body, document); err != nil {
 		return fmt.Errorf("cannot parse the response: %w", err)
@@ -59,7 +60,8 @@ func decodeResponse(body []byte, document any) error {
 	return nil
 }
 
-// callAPI sends a request. Its errors are in the terms of the command.
+// callAPI sends a request to the admin API and returns the response body. Its errors name the command's flags and
+// arguments instead of the API's fields.
 func callAPI(cmd *cobra.Command, r admin.Request) ([]byte, error) {
 	client, err := newAdminClient(cmd)
 	if err != nil {
@@ -73,6 +75,7 @@ func callAPI(cmd *cobra.Command, r admin.Request) ([]byte, error) {
 	return body, translateError(cmd, generatedKey, err)
 }
 
+// newAdminClient creates an admin API client from the command's settings.
 func newAdminClient(cmd *cobra.Command) (*admin.Client, error) {
 	loaded, err := settings.Load(cmd.Flags(), settings.ForCommands)
 	if err != nil {

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// progressInterval is how often a terminal shows how far it is.
+	// progressInterval is the minimum time between two updates of the progress display.
 	progressInterval = 200 * time.Millisecond
-	// minBackupInterval keeps a schedule from being one backup after the other.
+	// minBackupInterval is the smallest value of --every. It prevents a schedule from taking backups continuously.
 	minBackupInterval = time.Second
 )
 
@@ -72,12 +72,12 @@ as you protect the data directories.`,
 	return cmd
 }
 
-// backupCommand saves backups.
+// backupCommand holds the flags of "stockade backup".
 type backupCommand struct {
 	destination      string
 	interval         time.Duration
 	keepCount        int
-	destinationIsDir bool // to is a directory
+	destinationIsDir bool
 }
 
 func (b *backupCommand) run(cmd *cobra.Command, args []string) error {
@@ -102,7 +102,8 @@ func (b *backupCommand) run(cmd *cobra.Command, args []string) error {
 	if b.interval == 0 {
 		return b.saveAndPrune(cmd)
 	}
-	if _, err := newAdminClient(cmd); err != nil { // it would fail each time
+	// Invalid settings would make every scheduled backup fail, so report them now.
+	if _, err := newAdminClient(cmd); err != nil {
 		return err
 	}
 	tick := time.NewTicker(b.interval)
@@ -119,16 +120,18 @@ func (b *backupCommand) run(cmd *cobra.Command, args []string) error {
 	}
 }
 
-// savedBackup says where a backup is.
+// savedBackup describes a backup file that was written. It is the output of "stockade backup --json".
 type savedBackup struct {
 	File      string `json:"file"`
 	Bytes     int64  `json:"bytes"`
 	ClusterID string `json:"cluster_id"`
 }
 
-// saveAndPrune takes a backup from the first node that gives all of it, and removes old ones.
+// saveAndPrune saves one backup from the first node that sends a complete one. With --keep, it then deletes the
+// oldest backups.
 func (b *backupCommand) saveAndPrune(cmd *cobra.Command) error {
-	client, err := newAdminClient(cmd) // each time: its token and certificate may have been renewed
+	// The client is created for each backup, because the token or the certificate may have been renewed.
+	client, err := newAdminClient(cmd)
 	if err != nil {
 		return err
 	}
@@ -136,7 +139,8 @@ func (b *backupCommand) saveAndPrune(cmd *cobra.Command) error {
 	if err != nil || b.destination == "-" {
 		return err
 	}
-	if err := printDocument(cmd, backup, func(w io.Writer, s savedBackup) { fmt.Fprintf(w, "Saved %s to %s\n", formatBytes(s.Bytes), s.File) }); err != nil {
+	show := func(w io.Writer, s savedBackup) { fmt.Fprintf(w, "Saved %s to %s\n", formatBytes(s.Bytes), s.File) }
+	if err := printDocument(cmd, backup, show); err != nil {
 		return err
 	}
 	if b.keepCount == 0 {
@@ -148,6 +152,8 @@ func (b *backupCommand) saveAndPrune(cmd *cobra.Command) error {
 	return nil
 }
 
+// saveFromAnyNode tries the nodes in order until one sends a complete backup. If all nodes fail, the returned error
+// combines their errors.
 func (b *backupCommand) saveFromAnyNode(cmd *cobra.Command, nodes []*admin.Client) (savedBackup, error) {
 	var allErrs error
 	for _, node := range nodes {
@@ -160,14 +166,15 @@ func (b *backupCommand) saveFromAnyNode(cmd *cobra.Command, nodes []*admin.Clien
 		switch {
 		case allErrs == nil:
 			allErrs = err
-		case allErrs.Error() != err.Error(): // all may miss the same shard
-			allErrs = fmt.Errorf("%w; %w", allErrs, err) // in one line
+		case allErrs.Error() != err.Error(): // Nodes often fail for the same reason.
+			allErrs = fmt.Errorf("%w; %w", allErrs, err) // errors.Join would produce several lines.
 		}
 	}
 	return savedBackup{}, allErrs
 }
 
-// saveFromNode takes one backup from a node. A *downloadError says that another one may do better.
+// saveFromNode downloads one backup from a node and writes it to the destination. It returns a *downloadError if
+// the node was at fault, so that the caller can try another node.
 func (b *backupCommand) saveFromNode(cmd *cobra.Command, node *admin.Client) (savedBackup, error) {
 	download, err := startBackupDownload(cmd.Context(), node)
 	if err != nil {
@@ -177,7 +184,8 @@ func (b *backupCommand) saveFromNode(cmd *cobra.Command, node *admin.Client) (sa
 	progressBar := newProgressReader(cmd, download)
 	defer progressBar.clear()
 	if b.destination == "-" {
-		if _, err := io.Copy(cmd.OutOrStdout(), progressBar); err != nil { // no other node can go on in the middle
+		// This failure is not a downloadError, because another node cannot continue a partly written stream.
+		if _, err := io.Copy(cmd.OutOrStdout(), progressBar); err != nil {
 			return savedBackup{}, fmt.Errorf("the backup is incomplete and cannot be restored: %w", err)
 		}
 		return savedBackup{}, nil
@@ -227,7 +235,8 @@ can run the command as a scheduled check.`,
 	return cmd
 }
 
-// verifyBackup reads a backup to its end, and shows what is in it. name is what the file is called, or will be.
+// verifyBackup reads the whole backup at path, checks it and prints a summary. The summary and errors call the file
+// displayName, which differs from path for a temporary file.
 func verifyBackup(cmd *cobra.Command, path, displayName string) error {
 	file, err := os.Open(path)
 	if err != nil {
@@ -241,19 +250,20 @@ func verifyBackup(cmd *cobra.Command, path, displayName string) error {
 		return fmt.Errorf("%s: %w", displayName, err)
 	}
 	progressBar.clear()
-	return printDocument(cmd, verifiedBackup{displayName, inspect.BackupOf(&header, totals)}, func(w io.Writer, v verifiedBackup) {
+	summary := verifiedBackup{displayName, inspect.BackupOf(&header, totals)}
+	return printDocument(cmd, summary, func(w io.Writer, v verifiedBackup) {
 		fmt.Fprintf(w, "file\t%s\n", v.File)
 		showBackup(w, v.Backup)
 	})
 }
 
-// verifiedBackup is a backup that can be restored.
+// verifiedBackup is the summary of a backup file that passed verification.
 type verifiedBackup struct {
 	File string `json:"file"`
 	*inspect.Backup
 }
 
-// showBackup prints what a backup says of itself.
+// showBackup prints the summary of a verified backup.
 func showBackup(w io.Writer, backup *inspect.Backup) {
 	fmt.Fprintf(w, "status\tintact and balanced\n")
 	fmt.Fprintf(w, "taken at\t%s\n", backup.TakenAt.Format(time.RFC3339))
@@ -322,12 +332,12 @@ func showRestored(w io.Writer, r *api.Restored) {
 		formatCount(r.SKUs, "SKU"), formatCount(r.OnHand, "unit"), formatCount(r.Reservations, "open reservation"), r.TakenAt)
 }
 
-// showSalesAfterRestore reports whether the restored cluster is selling. The response to a restore does not say whether
-// all sales are stopped, so this takes another request.
+// showSalesAfterRestore prints whether the restored cluster is selling. The response to a restore does not say
+// whether all sales are stopped, so this takes another request.
 func showSalesAfterRestore(cmd *cobra.Command, w io.Writer, r *api.Restored) {
 	cluster, err := fetchJSON[api.Cluster](cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
 	switch {
-	case err != nil: // the restore itself has succeeded
+	case err != nil: // The restore itself has succeeded.
 		fmt.Fprintln(w, "To check whether sales are running, run: stockade cluster status")
 	case cluster.SalesStopped != nil:
 		showSalesState(w, cluster.SalesStopped)
@@ -336,10 +346,10 @@ func showSalesAfterRestore(cmd *cobra.Command, w io.Writer, r *api.Restored) {
 	}
 }
 
-// progressReader shows on a terminal how much was read.
+// progressReader is an io.Reader that shows on a terminal how many bytes have been read.
 type progressReader struct {
 	io.Reader
-	terminal   io.Writer // nil: there is none
+	terminal   io.Writer // Nil if standard error is not a terminal.
 	bytesRead  int64
 	nextUpdate time.Time
 }
@@ -363,7 +373,7 @@ func (p *progressReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// clear removes what was shown.
+// clear erases the progress display and disables further updates.
 func (p *progressReader) clear() {
 	if p.terminal != nil {
 		fmt.Fprint(p.terminal, "\r\x1b[K")
@@ -371,7 +381,7 @@ func (p *progressReader) clear() {
 	}
 }
 
-// formatBytes writes a number of bytes for people.
+// formatBytes formats a number of bytes in kB, MB or GB.
 func formatBytes(n int64) string {
 	switch {
 	case n < 1e6:

@@ -23,7 +23,7 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// emptyBackup is a backup of a cluster that has nothing but its id.
+// emptyBackup returns a backup of a cluster that has no data.
 func emptyBackup(t *testing.T, clusterID string) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -41,7 +41,8 @@ func emptyBackup(t *testing.T, clusterID string) []byte {
 	return b.Bytes()
 }
 
-// serveBackup is a node that answers with body, and then breaks the connection if it is cut.
+// serveBackup starts a fake node that responds with body, and returns its URL. If abort is true, the node then
+// breaks the connection.
 func serveBackup(t *testing.T, body []byte, abort bool) string {
 	t.Helper()
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -55,18 +56,18 @@ func serveBackup(t *testing.T, body []byte, abort bool) string {
 	return node.URL
 }
 
-// --keep counts the backups that "stockade backup" has made of this cluster, and removes nothing else, least
-// of all what it has just saved.
+// TestBackupKeepDeletesOnlyOwnBackups checks that --keep counts and deletes only the backups that "stockade backup"
+// took of this cluster, and that it keeps the backup that was just saved.
 func TestBackupKeepDeletesOnlyOwnBackups(t *testing.T) {
 	const mine, other = "0123456789abcdef", "fedcba9876543210"
 	dir := t.TempDir()
 	for name, content := range map[string][]byte{
-		"stockade-before-upgrade.backup":            nil, // sorts behind all times
-		"stockade-20200101T000000Z.backup":          nil, // of whom, nobody knows
+		"stockade-before-upgrade.backup":            nil, // sorts after all timestamps
+		"stockade-20200101T000000Z.backup":          nil, // of an unknown cluster
 		"stockade-20200102T000000Z.backup":          emptyBackup(t, other),
 		"stockade-20200103T000000Z-fedcba98.backup": emptyBackup(t, other),
 		"stockade-mine.backup":                      emptyBackup(t, mine),
-		"stockade-20200104T000000Z.backup":          emptyBackup(t, mine), // as released versions name it
+		"stockade-20200104T000000Z.backup":          emptyBackup(t, mine), // named by an earlier release
 		"stockade-20200105T000000Z-01234567.backup": emptyBackup(t, mine),
 		"stockade-29990101T000000Z-01234567.backup": emptyBackup(t, mine), // the clock was wrong
 		"stockade-unfinished-1.part":                nil,                  // its process was killed
@@ -79,18 +80,19 @@ func TestBackupKeepDeletesOnlyOwnBackups(t *testing.T) {
 	r.Expect(t, exitOK)
 	name := regexp.MustCompile(`/(stockade-\d{8}T\d{6}Z-01234567\.backup)\n$`).FindStringSubmatch(r.Stdout)
 	if name == nil {
-		t.Fatalf("it says %q", r.Stdout)
+		t.Fatalf("backup printed %q, want the name of the new file", r.Stdout)
 	}
 	want := []string{
 		"stockade-20200101T000000Z.backup", "stockade-20200102T000000Z.backup", "stockade-20200103T000000Z-fedcba98.backup",
 		name[1], "stockade-29990101T000000Z-01234567.backup", "stockade-before-upgrade.backup", "stockade-mine.backup",
 	}
 	if left := fileNamesIn(t, dir); !slices.Equal(left, want) {
-		t.Errorf("there are %q, and not %q", left, want)
+		t.Errorf("the directory contains %q, want %q", left, want)
 	}
 }
 
-// A schedule runs for longer than a token or a certificate is valid: their files are read each time.
+// TestScheduledBackupRereadsToken checks that each scheduled backup reads the token file again, because a schedule
+// can outlive a token.
 func TestScheduledBackupRereadsToken(t *testing.T) {
 	token := testfile.Write(t, "token", "first")
 	ctx, stop := context.WithCancel(t.Context())
@@ -109,11 +111,12 @@ func TestScheduledBackupRereadsToken(t *testing.T) {
 	defer node.Close()
 	code := run(ctx, []string{"backup", "--to", t.TempDir(), "--every", "1s", "--token", "@" + token, "--ops-url", node.URL}, io.Discard, io.Discard)
 	if want := []string{"Bearer first", "Bearer second"}; code != exitOK || !slices.Equal(sent, want) {
-		t.Errorf("exit code %d after %q", code, sent)
+		t.Errorf("got exit code %d and Authorization headers %q, want %d and %q", code, sent, exitOK, want)
 	}
 }
 
-// TestSaveFileKeepsDevicesAndSymlinks: who saves to /dev/stdout must not have a file there afterwards. A link stays one.
+// TestSaveFileKeepsDevicesAndSymlinks checks that saving does not replace a device such as /dev/stdout, or a
+// symbolic link, with a regular file.
 func TestSaveFileKeepsDevicesAndSymlinks(t *testing.T) {
 	dir, file := t.TempDir(), testfile.Write(t, "file", "old")
 	for name, to := range map[string]string{"device": os.DevNull, "link": file} {
@@ -122,29 +125,30 @@ func TestSaveFileKeepsDevicesAndSymlinks(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := saveFileAtomically(link, strings.NewReader("new"), nil); (err == nil) != (to == file) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("saving to the %s returned %v, want an error only for the device", name, err)
 		}
 		if info, err := os.Lstat(link); err != nil || info.Mode().IsRegular() {
-			t.Errorf("%s was replaced (%v)", name, err)
+			t.Errorf("the symlink %q was replaced or removed (error %v), want it unchanged", name, err)
 		}
 	}
 	if got := testfile.Read(t, file); got != "new" {
-		t.Errorf("the file has %q", got)
+		t.Errorf("the link's target contains %q, want \"new\"", got)
 	}
 }
 
-// TestSaveFileChecksBeforeReplacing: what does not pass takes no other file's place, and leaves nothing.
+// TestSaveFileChecksBeforeReplacing checks that a file that fails its check does not replace the existing file, and
+// leaves no temporary file.
 func TestSaveFileChecksBeforeReplacing(t *testing.T) {
 	file := testfile.Write(t, "file", "old")
 	wrong := errors.New("wrong")
 	err := saveFileAtomically(file, strings.NewReader("new"), func(saved string) error {
 		if got := testfile.Read(t, saved); got != "new" {
-			t.Errorf("%q is checked", got)
+			t.Errorf("the check saw %q, want \"new\"", got)
 		}
 		return wrong
 	})
 	if left, _ := os.ReadDir(filepath.Dir(file)); !errors.Is(err, wrong) || testfile.Read(t, file) != "old" || len(left) != 1 {
-		t.Errorf("%v; the file has %q, beside %v", err, testfile.Read(t, file), left)
+		t.Errorf("got error %v, content %q and files %v; want the check's error, the old content and one file", err, testfile.Read(t, file), left)
 	}
 }
 
@@ -160,7 +164,8 @@ func fileNamesIn(t *testing.T, dir string) (names []string) {
 	return names
 }
 
-// The next node is asked when one is down, fails in the middle, or is none. What is no whole backup leaves no file.
+// TestBackupFromAnyNode checks that the command tries the next URL if a node is down, fails midway or is not a
+// node. An incomplete backup must leave no file.
 func TestBackupFromAnyNode(t *testing.T) {
 	whole := emptyBackup(t, "0123456789abcdef")
 	down, half, page := "http://127.0.0.1:1", serveBackup(t, whole[:len(whole)-1], true), serveBackup(t, []byte("not a backup"), false)
@@ -169,18 +174,18 @@ func TestBackupFromAnyNode(t *testing.T) {
 	r := runCLI(t, "backup", "--to", file, "--ops-url", bad)
 	r.Expect(t, exitError, "cannot reach the admin API at "+down, half+" sent an incomplete backup", page+" did not respond with a backup")
 	if left := fileNamesIn(t, filepath.Dir(file)); len(left) > 0 {
-		t.Errorf("there are %q", left)
+		t.Errorf("the failed backup left the files %q, want none", left)
 	}
 	r = runCLI(t, "backup", "--to", file, "--json", "--ops-url", bad+","+serveBackup(t, whole, false))
 	r.Expect(t, exitOK)
 	if !strings.Contains(r.Stdout, `"cluster_id":"0123456789abcdef"`) || testfile.Read(t, file) != string(whole) {
-		t.Errorf("it says %s", r.Stdout)
+		t.Errorf("backup printed %s, want the cluster ID and a complete file", r.Stdout)
 	}
 	runCLI(t, "backup", "--to", "-", "--ops-url", half+","+serveBackup(t, whole, false)).Expect(t, exitError, "incomplete and cannot be restored")
 }
 
-// A backup is taken on the command line, checked, and restored into a new cluster of another size.
-// There a request that was done before it was taken is answered as it was.
+// TestBackupAndRestoreCommands takes a backup, verifies it and restores it into a new cluster of a different size.
+// The new cluster must replay a request that was completed before the backup.
 func TestBackupAndRestoreCommands(t *testing.T) {
 	dev := func(more ...string) addresses {
 		return startCLI(t, clitest.OnFreePorts(append([]string{"dev", "--seed", "none"}, more...)...)...).addrs
@@ -190,7 +195,7 @@ func TestBackupAndRestoreCommands(t *testing.T) {
 		r := runCLI(t, args...)
 		r.Expect(t, exitOK)
 		if !strings.Contains(r.Stdout, want) {
-			t.Errorf("%v prints no %q: %s", args, want, r.Stdout)
+			t.Errorf("%v: the output does not contain %q: %s", args, want, r.Stdout)
 		}
 	}
 	dir := t.TempDir()
@@ -216,7 +221,7 @@ func TestBackupAndRestoreCommands(t *testing.T) {
 		wantOutput("to "+many, "backup", "--to", many, "--keep", "1")
 	}
 	if kept, err := os.ReadDir(many); err != nil || len(kept) != 1 {
-		t.Errorf("kept %v: %v", kept, err)
+		t.Errorf("--keep 1 left the files %v (error %v), want one file", kept, err)
 	}
 	wantOutput("open reservations  1\n", "backup", "verify", many)
 	runCLI(t, "backup", "verify", t.TempDir()).Expect(t, exitError, "no backup found in ")
@@ -235,27 +240,28 @@ func TestBackupAndRestoreCommands(t *testing.T) {
 	runCLI(t, "restore", file+".cut").Expect(t, exitError, "corrupt")
 	runCLI(t, "backup", "verify", file+".cut").Expect(t, exitError, "corrupt")
 	if x := runInspect(t, exitError, file+".cut"); len(x.Damage) != 1 || !strings.Contains(x.Damage[0], "Use another copy") {
-		t.Errorf("of a damaged backup: %+v", x)
+		t.Errorf("inspecting a truncated backup returned %+v, want one damage report with advice", x)
 	}
 
 	flipBit(t, file+".cut", 0)
 	if x := runInspect(t, exitError, file+".cut"); len(x.Damage) != 1 || !strings.Contains(x.Damage[0], "is not a backup, or its header is corrupt") {
-		t.Errorf("of a backup whose beginning is damaged: %+v", x)
+		t.Errorf("inspecting a backup with a corrupt header returned %+v, want one report about the header", x)
 	}
 
 	restored := dev("--nodes", "3")
 	t.Setenv("STOCKADE_OPS_URL", "http://"+restored.Ops)
 	wantOutput("Restored 1 SKU with 10 units and 1 open reservation.\nMISSING: all changes since 20", "restore", file)
 	if again := apitest.ReserveOne(t, restored.HTTP, "shirt", "order-1"); again.ID != reservation.ID {
-		t.Errorf("%s was held, and once more %s", reservation.ID, again.ID)
+		t.Errorf("the retry after the restore returned reservation %s, want %s", again.ID, reservation.ID)
 	}
 	wantOutput("balanced: 10 on hand = 9 available + 1 reserved", "sku", "audit", "shirt")
 	if r := runCLI(t, "cluster", "status"); r.Code != exitOK || strings.Contains(r.Stdout, "(inactive)") {
-		t.Errorf("it does not sell from both shards, as the old one: %s", r.Stdout)
+		t.Errorf("the restored cluster has this status, want both shards active: %s", r.Stdout)
 	}
 }
 
-// What one of three nodes has is saved when it is said that the rest is given up, and not before.
+// TestRecoverCommand checks that the data of one of three nodes is saved as a backup, but only after the user has
+// accepted the data loss.
 func TestRecoverCommand(t *testing.T) {
 	dir := t.TempDir()
 	r := startCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir)...)
@@ -266,13 +272,13 @@ func TestRecoverCommand(t *testing.T) {
 	runCLI(t, "cluster", "recover", survivor, "--to", file).Expect(t, exitError, "no backup was written")
 	runCLI(t, "cluster", "recover", survivor, survivor, "--to", file).Expect(t, exitError, "both belong to node n2")
 	if out := runCLI(t, "cluster", "recover", survivor, filepath.Join(dir, "n3"), "--to", file); !strings.Contains(out.Stdout, "NOT NEEDED") {
-		t.Errorf("two of three nodes could go on, and it does not say so: %s", out.Stdout)
+		t.Errorf("recovering two of three nodes printed %s, want a note that recovery is not needed", out.Stdout)
 	}
 	out := runCLI(t, "cluster", "recover", survivor, "--to", file, "--give-up")
 	out.Expect(t, exitOK)
 	for _, want := range []string{"\n0      1 of 3    n2 ", "DATA LOSS", "open reservations  1\n"} {
 		if !strings.Contains(out.Stdout, want) {
-			t.Errorf("there is no %q: %s", want, out.Stdout)
+			t.Errorf("the output does not contain %q: %s", want, out.Stdout)
 		}
 	}
 }

@@ -14,24 +14,24 @@ import (
 	"stockade/raftfsm"
 )
 
-// backupIdleTimeout is how long a node may send nothing. The shards may take half a minute to agree on one
-// moment.
+// backupIdleTimeout is how long a download waits for the next bytes from a node. It is long because the shards may
+// need half a minute to agree on a consistent cut.
 const backupIdleTimeout = 2 * time.Minute
 
-// backupDownload is a backup that a node sends.
+// backupDownload is a backup that is being streamed from a node. Its Reader yields the whole backup.
 type backupDownload struct {
 	io.Reader
 	clusterID string
-	readErr   error // a *downloadError: why it ended too early
+	readErr   error // The *downloadError that ended the stream early, or nil.
 
 	node      *admin.Client
 	ctx       context.Context
 	cancel    context.CancelCauseFunc
-	idleTimer *time.Timer // ends ctx
+	idleTimer *time.Timer // Cancels ctx after backupIdleTimeout without data.
 	body      io.ReadCloser
 }
 
-// downloadError: a node gave no whole backup.
+// downloadError reports that a node did not send a complete backup.
 type downloadError struct{ cause error }
 
 // Error implements error.
@@ -39,7 +39,8 @@ func (e *downloadError) Error() string { return e.cause.Error() }
 
 func (e *downloadError) Unwrap() error { return e.cause }
 
-// startBackupDownload returns when a node has sent the beginning of a backup. Its errors are *nodeErrors.
+// startBackupDownload requests a backup from a node and returns as soon as the backup's header has arrived. All of
+// its errors are of type *downloadError.
 func startBackupDownload(ctx context.Context, node *admin.Client) (*backupDownload, error) {
 	d := &backupDownload{node: node}
 	d.ctx, d.cancel = context.WithCancelCause(ctx)
@@ -52,11 +53,13 @@ func startBackupDownload(ctx context.Context, node *admin.Client) (*backupDownlo
 	d.body = body
 	var headerBytes bytes.Buffer
 	header, err := raftfsm.NewBackupReader(io.TeeReader(idleTimeoutReader{d}, &headerBytes))
-	if header == nil || errors.Is(err, raftfsm.ErrBackupDamaged) { // a newer format is no matter
+	// A backup in a newer format is accepted, because the download only copies it.
+	if header == nil || errors.Is(err, raftfsm.ErrBackupDamaged) {
 		d.close()
 		return nil, cmp.Or(d.readErr, error(&downloadError{fmt.Errorf("%s did not respond with a backup: %w", node, err)}))
 	}
-	d.clusterID, d.Reader = header.Header.ClusterID, io.MultiReader(&headerBytes, idleTimeoutReader{d})
+	d.clusterID = header.Header.ClusterID
+	d.Reader = io.MultiReader(&headerBytes, idleTimeoutReader{d})
 	return d, nil
 }
 
@@ -66,14 +69,16 @@ func (d *backupDownload) close() {
 	_ = d.body.Close()
 }
 
-// idleTimeoutReader reads what the node sends.
+// idleTimeoutReader reads the response body of a download. It enforces backupIdleTimeout and records a failure in
+// readErr.
 type idleTimeoutReader struct{ *backupDownload }
 
 // Read implements io.Reader.
 func (r idleTimeoutReader) Read(p []byte) (int, error) {
 	r.idleTimer.Reset(backupIdleTimeout)
 	n, err := r.body.Read(p)
-	r.idleTimer.Stop() // whoever reads may take his time
+	// Time that the caller spends between reads does not count as idle time of the node.
+	r.idleTimer.Stop()
 	if err != nil && !errors.Is(err, io.EOF) {
 		r.readErr = &downloadError{fmt.Errorf("%s sent an incomplete backup: %w", r.node, cmp.Or(context.Cause(r.ctx), err))}
 	}

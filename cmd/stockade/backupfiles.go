@@ -16,18 +16,19 @@ import (
 )
 
 const (
-	// In a directory a backup is stockade-TIME-CLUSTER.backup; released versions left the cluster out.
+	// A backup in a directory is named stockade-TIME-CLUSTER.backup. Earlier releases omitted the cluster ID.
 	backupPrefix     = "stockade-"
-	backupTimeLayout = "20060102T150405Z" // sorts
+	backupTimeLayout = "20060102T150405Z" // Names with this layout sort chronologically.
 	backupSuffix     = ".backup"
-	// clusterIDPrefixLen is how much of its id tells clusters apart that share a directory.
+	// clusterIDPrefixLen is the number of characters of the cluster ID in a file name. They distinguish clusters
+	// that share a backup directory.
 	clusterIDPrefixLen = 8
 
-	// tempFilePattern is the name of a file until it is complete.
+	// tempFilePattern is the name pattern of a file that is still being written.
 	tempFilePattern = "stockade-unfinished-*.part"
 )
 
-// backupNameSuffix is what follows the time in the name of a cluster's backups.
+// backupNameSuffix returns the part of a cluster's backup file names that follows the timestamp.
 func backupNameSuffix(clusterID string) string {
 	return "-" + clusterID[:min(clusterIDPrefixLen, len(clusterID))] + backupSuffix
 }
@@ -36,9 +37,11 @@ func backupFileName(at time.Time, clusterID string) string {
 	return backupPrefix + at.UTC().Format(backupTimeLayout) + backupNameSuffix(clusterID)
 }
 
-// saveFileAtomically writes a file that has its name only when all of it is on the disk, and when it has passed a check, if there is one.
+// saveFileAtomically writes content to a temporary file, fsyncs it and renames it to path. If check is not nil, the
+// temporary file must pass check before it is renamed.
 func saveFileAtomically(path string, content io.Reader, check func(file string) error) error {
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // such as /dev/stdout, whose place it would take
+	// The rename must not replace a special file such as /dev/stdout.
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a regular file", path)
 	}
 	if file, err := filepath.EvalSymlinks(path); err == nil {
@@ -53,7 +56,9 @@ func saveFileAtomically(path string, content io.Reader, check func(file string) 
 	if err != nil {
 		return err
 	}
-	_, _ = platform.TryLock(f) // where there are no locks, nobody takes it for a leftover
+	// The lock marks the file as in use. On a file system without locks, removeAbandonedTempFiles cannot lock the
+	// file either, and leaves it alone.
+	_, _ = platform.TryLock(f)
 	_, err = io.Copy(f, content)
 	if err == nil {
 		err = f.Sync()
@@ -70,24 +75,25 @@ func saveFileAtomically(path string, content io.Reader, check func(file string) 
 	return platform.SyncDir(dir)
 }
 
-// removeAbandonedTempFiles removes what killed processes left, so that they can't fill the disk. The kernel
-// has unlocked it.
+// removeAbandonedTempFiles deletes the temporary files that killed processes left in dir, so that they cannot fill
+// the disk. A file is abandoned if it can be locked, because the kernel releases the locks of a dead process.
 func removeAbandonedTempFiles(dir string) {
-	names, _ := fs.Glob(os.DirFS(dir), tempFilePattern) // the pattern is correct
+	names, _ := fs.Glob(os.DirFS(dir), tempFilePattern) // The pattern is valid.
 	for _, name := range names {
 		f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0)
 		if err != nil {
 			continue
 		}
 		abandoned, _ := platform.TryLock(f)
-		if _ = f.Close(); abandoned { // Windows removes no open file
-			_ = os.Remove(f.Name()) // the next one tries it again
+		_ = f.Close() // Windows cannot delete an open file.
+		if abandoned {
+			_ = os.Remove(f.Name()) // If this fails, the next save tries again.
 		}
 	}
 }
 
-// removeOldBackups removes the oldest backups of a cluster that are beside the last one, which counts as
-// kept whatever the clock says. All other files are somebody else's.
+// removeOldBackups deletes the oldest backups of a cluster from the directory of justSaved, until keep backups
+// remain. It always keeps justSaved, even if other backups have later timestamps. It does not touch other files.
 func removeOldBackups(justSaved, clusterID string, keep int) error {
 	dir := filepath.Dir(justSaved)
 	old, err := fs.Glob(os.DirFS(dir), backupPrefix+"*"+backupSuffix)
@@ -106,7 +112,8 @@ func removeOldBackups(justSaved, clusterID string, keep int) error {
 	return nil
 }
 
-// newestBackups gives the newest backup of each cluster in a directory, as their names tell.
+// newestBackups returns the path of each cluster's newest backup in dir, based on the file names. It returns an
+// error if dir contains no backup.
 func newestBackups(dir string) (newest []string, err error) {
 	names, err := fs.Glob(os.DirFS(dir), backupPrefix+"*"+backupSuffix)
 	slices.Sort(names)
@@ -114,7 +121,8 @@ func newestBackups(dir string) (newest []string, err error) {
 	var seen []string
 	for _, name := range names {
 		if suffix, ok := parseBackupName(name); ok && !slices.Contains(seen, suffix) {
-			seen, newest = append(seen, suffix), append(newest, filepath.Join(dir, name))
+			seen = append(seen, suffix)
+			newest = append(newest, filepath.Join(dir, name))
 		}
 	}
 	if err == nil && len(newest) == 0 {
@@ -123,7 +131,8 @@ func newestBackups(dir string) (newest []string, err error) {
 	return newest, err
 }
 
-// parseBackupName is what follows the time in a name that "stockade backup" has given; false: this is another one.
+// parseBackupName returns the part of a backup's file name that follows the timestamp. ok is false if the name has
+// no timestamp, which means that "stockade backup" did not generate it.
 func parseBackupName(name string) (suffix string, ok bool) {
 	text := strings.TrimPrefix(name, backupPrefix)
 	n := min(len(backupTimeLayout), len(text))
@@ -131,7 +140,8 @@ func parseBackupName(name string) (suffix string, ok bool) {
 	return text[n:], err == nil
 }
 
-// isBackupOfCluster reports whether a file was named by "stockade backup", and is a backup of the cluster.
+// isBackupOfCluster reports whether a file has a name that "stockade backup" generated and contains a backup of the
+// given cluster.
 func isBackupOfCluster(dir, name, clusterID string) bool {
 	if suffix, ok := parseBackupName(name); !ok || suffix != backupSuffix && suffix != backupNameSuffix(clusterID) {
 		return false
@@ -141,6 +151,7 @@ func isBackupOfCluster(dir, name, clusterID string) bool {
 		return false
 	}
 	defer func() { _ = file.Close() }()
-	backup, _ := raftfsm.NewBackupReader(file) // what has a newer format has a header too
+	// The header is readable even if the backup has a newer format, so the error is ignored.
+	backup, _ := raftfsm.NewBackupReader(file)
 	return backup != nil && backup.Header.ClusterID == clusterID
 }

@@ -18,7 +18,7 @@ import (
 	"stockade/cmd/stockade/settings"
 )
 
-// benchCommand is "stockade bench" with its flags.
+// benchCommand holds the flags of "stockade bench".
 type benchCommand struct {
 	cfg      bench.Config
 	arrivals string
@@ -26,12 +26,12 @@ type benchCommand struct {
 	files    []resultFile
 }
 
-// resultFile is a file that a result is written to. It is opened before the run, so that a path that can't be
-// written fails at once, and keeps what it has until there is a result.
+// resultFile is a report file that a flag of "stockade bench" can request. The file is opened before the run, so
+// that an unwritable path fails immediately. An existing file keeps its content until the run has a result.
 type resultFile struct {
 	flag, usage string
 	write       func(io.Writer, *bench.Result) error
-	file        *os.File // nil: none is wanted
+	file        *os.File // Nil if the flag was not given.
 }
 
 func newBenchCommand() *cobra.Command {
@@ -104,15 +104,17 @@ func (b *benchCommand) addFlags(cmd *cobra.Command) {
 	for _, file := range b.files {
 		f.String(file.flag, "", file.usage)
 	}
-	_ = f.MarkDeprecated("result", "use --json instead") // it exists
+	_ = f.MarkDeprecated("result", "use --json instead") // The flag exists.
 }
 
 func (b *benchCommand) run(cmd *cobra.Command, s settings.Values) (err error) {
 	b.cfg.Ops = strings.TrimRight(s.OpsURLs()[0], "/")
-	if b.cfg.TLS, err = s.ClientTLS(); err != nil {
+	b.cfg.TLS, err = s.ClientTLS()
+	if err != nil {
 		return err
 	}
-	if b.cfg.Token, err = s.Token(); err != nil {
+	b.cfg.Token, err = s.Token()
+	if err != nil {
 		return err
 	}
 	b.cfg.Workload = cmp.Or(cmd.Flags().Arg(0), b.cfg.Workload)
@@ -156,7 +158,7 @@ func (b *benchCommand) openFiles(cmd *cobra.Command) error {
 	return nil
 }
 
-// discardFiles closes the files without a result, and removes those that were made for it.
+// discardFiles closes the report files after a run that produced no result, and deletes those that are empty.
 func (b *benchCommand) discardFiles() error {
 	var errs []error
 	for _, f := range b.files {
@@ -171,7 +173,8 @@ func (b *benchCommand) discardFiles() error {
 	return errors.Join(errs...)
 }
 
-// writeReports prints a result, and writes it to the files.
+// writeReports prints the result of a run and writes it to the report files. It returns an error if the stock did
+// not balance or the run was interrupted.
 func (b *benchCommand) writeReports(cmd *cobra.Command, r *bench.Result) error {
 	show := report.Text
 	if wantsJSON(cmd) {
@@ -180,7 +183,7 @@ func (b *benchCommand) writeReports(cmd *cobra.Command, r *bench.Result) error {
 	err := show(cmd.OutOrStdout(), r)
 	for _, f := range b.files {
 		if f.file != nil {
-			_ = f.file.Truncate(0) // a device has nothing to cut
+			_ = f.file.Truncate(0) // This fails harmlessly for a device.
 			err = errors.Join(err, f.write(f.file, r), f.file.Close())
 		}
 	}
@@ -195,13 +198,13 @@ func (b *benchCommand) writeReports(cmd *cobra.Command, r *bench.Result) error {
 
 func writeResultJSON(w io.Writer, r *bench.Result) error { return json.NewEncoder(w).Encode(r) }
 
-// benchProgress shows the progress of a run: on a terminal in one line that is
-// rewritten, else in a new line every benchProgressInterval.
+// benchProgress shows the progress of a load test. On a terminal, it keeps rewriting one line. Otherwise, it prints
+// a new line every benchProgressInterval.
 type benchProgress struct {
 	out           io.Writer
 	quiet         bool
-	lastPrintedAt time.Duration
-	lineOpen      bool
+	lastPrintedAt time.Duration // The elapsed time of the current phase at the last line.
+	lineOpen      bool          // True once a line without a final newline is on the terminal.
 }
 
 const benchProgressInterval = 10 * time.Second
@@ -215,7 +218,7 @@ func (v *benchProgress) show(l bench.Live) {
 		n += count
 	}
 	line := fmt.Sprintf("%-7s %4.0f s of %.0f: %6.0f/s", l.Phase, l.Elapsed.Seconds(), l.Length.Seconds(), float64(n)/max(l.Window.Seconds, 0.001))
-	if l.Window.P50 > 0 { // something was accepted
+	if l.Window.P50 > 0 { // Latencies exist only if a request was accepted.
 		line += fmt.Sprintf(", p50 %.2f ms, p99 %.2f, p99.9 %.2f", l.Window.P50, l.Window.P99, l.Window.P999)
 	}
 	line += formatOtherOutcomes(&l.Window)
@@ -224,7 +227,7 @@ func (v *benchProgress) show(l bench.Live) {
 		v.lineOpen = true
 		return
 	}
-	if l.Elapsed < v.lastPrintedAt { // the next phase has begun
+	if l.Elapsed < v.lastPrintedAt { // The next phase has begun.
 		v.lastPrintedAt = 0
 	}
 	if l.Elapsed-v.lastPrintedAt >= benchProgressInterval {
@@ -233,7 +236,7 @@ func (v *benchProgress) show(l bench.Live) {
 	}
 }
 
-// formatOtherOutcomes lists the outcomes of a second except accepted.
+// formatOtherOutcomes lists how many requests in a measurement window had each outcome other than "accepted".
 func formatOtherOutcomes(w *bench.Window) (text string) {
 	for _, o := range []bench.Outcome{bench.SoldOut, bench.Rejected, bench.NotDone, bench.Unknown, bench.GaveUp} {
 		if n := w.Outcomes[o.String()]; n > 0 {
@@ -243,7 +246,7 @@ func formatOtherOutcomes(w *bench.Window) (text string) {
 	return text
 }
 
-// finishLine finishes the line that is being rewritten.
+// finishLine ends the progress line on a terminal with a newline.
 func (v *benchProgress) finishLine() {
 	if v.lineOpen {
 		fmt.Fprintln(v.out)
@@ -344,7 +347,7 @@ func readBenchResult(stdin io.Reader, args []string) (*bench.Result, error) {
 	return &r, nil
 }
 
-// errObjectivesNotMet ends a check that failed; its output has the details.
+// errObjectivesNotMet is the error of a failed "stockade bench check". The command's output has the details.
 var errObjectivesNotMet = errors.New("one or more objectives were not met")
 
 func checkObjectives(out io.Writer, r *bench.Result, o report.Objectives, asJSON bool) error {

@@ -8,13 +8,13 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// TestBenchRejectsInvalidInput: each one has a clear error and leaves no file behind.
+// TestBenchRejectsInvalidInput checks that each invalid input gives a clear error and leaves no file behind.
 func TestBenchRejectsInvalidInput(t *testing.T) {
 	dir := t.TempDir()
 	left := filepath.Join(dir, "r.html")
 	runCLI(t, "bench", "--ops-url", "http://127.0.0.1:1", "--html", left).Expect(t, exitError, "http://127.0.0.1:1", "--ops-url", "connection refused")
 	if _, err := os.Stat(left); !os.IsNotExist(err) {
-		t.Errorf("the report of no run: %v", err)
+		t.Errorf("stat of the report after a failed run returned %v, want no such file", err)
 	}
 	runCLI(t, "bench", "--html", filepath.Join(dir, "no", "r.html")).Expect(t, exitError, "--html", "no such file")
 	runCLI(t, "bench", "nothing").Expect(t, exitUsage, `unknown workload "nothing"`, "sellout")
@@ -27,7 +27,8 @@ func TestBenchRejectsInvalidInput(t *testing.T) {
 	runCLI(t, "bench", "check", "--slo", good, testfile.Write(t, "c.json", `{"format":99}`)).Expect(t, exitError, "format 99")
 }
 
-// TestFailedBenchKeepsExistingFiles leaves the files that were there: the report of an earlier run, and /dev/stdout.
+// TestFailedBenchKeepsExistingFiles checks that a failed run leaves an earlier report and a device such as
+// /dev/stdout alone.
 func TestFailedBenchKeepsExistingFiles(t *testing.T) {
 	earlier, device := testfile.Write(t, "r.html", "earlier"), filepath.Join(t.TempDir(), "stdout")
 	if err := os.Symlink(os.DevNull, device); err != nil {
@@ -35,7 +36,7 @@ func TestFailedBenchKeepsExistingFiles(t *testing.T) {
 	}
 	runCLI(t, "bench", "--ops-url", "http://127.0.0.1:1", "--html", earlier, "--csv", device).Expect(t, exitError, "connection refused")
 	if text := testfile.Read(t, earlier); text != "earlier" {
-		t.Errorf("the earlier report is %q", text)
+		t.Errorf("the earlier report contains %q, want it unchanged", text)
 	}
 	if _, err := os.Lstat(device); err != nil {
 		t.Error(err)

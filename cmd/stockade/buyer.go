@@ -45,20 +45,24 @@ confirmation.`,
 		Args: cobra.ExactArgs(1),
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return fetchAndPrint(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/buyers/erase", Body: api.EraseBuyerRequest{BuyerID: args[0]}}, showErasedBuyer)
+		body := api.EraseBuyerRequest{BuyerID: args[0]}
+		return fetchAndPrint(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/buyers/erase", Body: body}, showErasedBuyer)
 	}
 	return withConfirmation(cmd, previewBuyerErasure)
 }
 
+// previewBuyerErasure is the previewFunc of "stockade buyer erase". It lists the buyer's most recent reservations.
 func previewBuyerErasure(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
 	const maxListed = 10
 	var all []api.Reservation
-	for query := (map[string]string{"buyer": args[0], "ended": "1"}); ; {
+	query := map[string]string{"buyer": args[0], "ended": "1"}
+	for {
 		page, err := fetchJSON[api.ReservationPage](cmd, admin.Request{Method: http.MethodGet, Path: "/v1/reservations", Query: query})
 		if err != nil {
 			return "", err
 		}
-		if all = append(all, page.Data...); page.NextCursor == nil {
+		all = append(all, page.Data...)
+		if page.NextCursor == nil {
 			break
 		}
 		query["cursor"] = *page.NextCursor

@@ -17,7 +17,7 @@ import (
 	"stockade/shard/cluster/gossip"
 )
 
-// maxCertDays is as long as an authority lasts.
+// maxCertDays is the largest value of --days. It equals the lifetime of a certificate authority.
 const maxCertDays = 3650
 
 func newCertsCommand() *cobra.Command {
@@ -112,20 +112,25 @@ cannot distinguish one node from another.`,
 	return cmd
 }
 
-// parseCertMembers reads what certificates are wanted for.
+// parseCertMembers parses the NAME=ADDRESS,... arguments that name the nodes and routers to create certificates
+// for.
 func parseCertMembers(nodes, routers []string) (members []certs.Member, err error) {
 	for i, text := range append(nodes, routers...) {
 		name, addresses, _ := strings.Cut(text, "=")
 		if !settings.ValidID(name) && (name != certs.AnyNode || i >= len(nodes)) {
 			return nil, fmt.Errorf("invalid member %q: must be NAME=ADDRESS,... where NAME contains only letters, digits, dashes and underscores", text)
 		}
-		members = append(members, certs.Member{Name: name, Router: i >= len(nodes), Addresses: strings.FieldsFunc(addresses, func(r rune) bool { return r == ',' || r == ' ' })})
+		members = append(members, certs.Member{
+			Name:      name,
+			Router:    i >= len(nodes),
+			Addresses: strings.FieldsFunc(addresses, func(r rune) bool { return r == ',' || r == ' ' }),
+		})
 	}
 	return members, nil
 }
 
-// createCerts makes certificates in a directory, again for all members if none are named. It returns the
-// directories to copy.
+// createCerts creates or renews the members' certificates in dir, and writes the gossip keys next to each one.
+// Without members, it renews all certificates. It returns the directories to copy to the members' machines.
 func createCerts(dir string, members []certs.Member, validFor time.Duration) (dirs []string, err error) {
 	a, err := certs.OpenAuthority(dir)
 	if err != nil {
@@ -148,8 +153,8 @@ func createCerts(dir string, members []certs.Member, validFor time.Duration) (di
 	return dirs, err
 }
 
-// issueCerts makes certificates, and returns their directories. Those that are there are made again for the same addresses:
-// of members without an address, or all if none are named.
+// issueCerts issues a certificate for each member and returns the members' directories. A member without addresses
+// gets its existing certificate renewed for the same addresses. Without members, all certificates are renewed.
 func issueCerts(a *certs.Authority, members []certs.Member, validFor time.Duration) (dirs []string, err error) {
 	existing, err := a.Members()
 	if err != nil {
@@ -161,7 +166,9 @@ func issueCerts(a *certs.Authority, members []certs.Member, validFor time.Durati
 		}
 	}
 	isRenewal := func(m certs.Member) bool { return len(m.Addresses) == 0 && slices.Contains(existing, a.Dir(m)) }
-	for _, m := range members { // before any is made; the first ones of all may be for this machine alone
+	// Validate all members before any certificate is issued. Only the first certificates in a directory may have no
+	// addresses, for a cluster that runs on this machine alone.
+	for _, m := range members {
 		if len(m.Addresses) == 0 && len(existing) > 0 && !isRenewal(m) {
 			return nil, fmt.Errorf("%s has no certificate to renew: for a new member, pass the address that clients use to reach it, as in %s=10.0.0.9", m.Name, m.Name)
 		}

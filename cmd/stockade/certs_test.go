@@ -13,26 +13,27 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// TestCertificateRenewal: a name alone is one of those that are there, whose addresses stay. A typing mistake makes none.
+// TestCertificateRenewal checks that a name without addresses renews an existing certificate for the same
+// addresses. A misspelled name must not create a certificate.
 func TestCertificateRenewal(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
 	runCLI(t, "certs", "make", dir, "a=a.shop", "b=10.0.0.2").Expect(t, exitOK)
 	before := testfile.Read(t, filepath.Join(dir, "b", "tls.crt"))
 	runCLI(t, "certs", "make", dir, "a", "x").Expect(t, exitError, "x has no certificate to renew", "x=10.0.0.9")
 	if r := runCLI(t, "certs", "make", dir, "a"); r.Stdout != filepath.Join(dir, "a")+"\n" {
-		t.Errorf("%+v", r)
+		t.Errorf("renewing a returned %+v, want only the directory of a", r)
 	}
 	renewed, err := certs.Open(filepath.Join(dir, "a"), false)
 	if err != nil || renewed.Covers("a.shop") != nil || renewed.Covers("10.0.0.2") == nil {
-		t.Errorf("%v; a.shop: %v", err, renewed.Covers("a.shop"))
+		t.Errorf("opening the renewed certificate returned %v and Covers(a.shop) returned %v, want it to cover only a.shop", err, renewed.Covers("a.shop"))
 	}
 	if _, err := os.Stat(filepath.Join(dir, "x")); err == nil || testfile.Read(t, filepath.Join(dir, "b", "tls.crt")) != before {
-		t.Error("others were made too")
+		t.Error("the certificate of b or x was issued too, want only that of a")
 	}
 }
 
 func TestExpiredCertificateAdvice(t *testing.T) {
 	if advice := admin.WrongSetting(&tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Reason: x509.Expired}}); !strings.Contains(advice, "stockade certs create") {
-		t.Error(advice)
+		t.Errorf("the advice for an expired certificate is %q, want it to name stockade certs create", advice)
 	}
 }

@@ -44,7 +44,7 @@ a new --id. Pass either --join with the gossip address of any member, or the sam
 	return cmd
 }
 
-// newMembersCommands are the commands of `stockade cluster` that ask a running node.
+// newMembersCommands returns the "stockade cluster" subcommands that show or change nodes and shard leadership.
 func newMembersCommands() []*cobra.Command {
 	nodeCommand := func(use, short, long, method, action string) *cobra.Command {
 		return asClusterOperation(&cobra.Command{Use: use + " NODE", Short: short, Long: long}, func(node string) admin.Request {
@@ -75,7 +75,8 @@ and asks for confirmation.`, http.MethodDelete, ""), previewNodeRemoval),
 After you run this command, start the replacement with the same --id and settings
 as the old node, and with an empty data directory.`, http.MethodPost, "/replace")),
 		asClusterOperation(handoff, func(shard string) admin.Request {
-			return admin.Request{Method: http.MethodPost, Path: "/v1/cluster/shards/" + url.PathEscape(shard) + "/handoff", Query: map[string]string{"to": *to}}
+			path := "/v1/cluster/shards/" + url.PathEscape(shard) + "/handoff"
+			return admin.Request{Method: http.MethodPost, Path: path, Query: map[string]string{"to": *to}}
 		}),
 		{Use: "add", Short: "Explain how to add a node", Hidden: true, Args: cobra.ArbitraryArgs, RunE: func(cmd *cobra.Command, _ []string) error {
 			return usageErrorf(cmd.Parent(), `there is no command for adding a node: start the new node with "stockade node --id NEW --join ADDR", where ADDR is the gossip address of any member`)
@@ -83,7 +84,7 @@ as the old node, and with an empty data directory.`, http.MethodPost, "/replace"
 	}
 }
 
-// previewNodeRemoval is the harm of cluster remove.
+// previewNodeRemoval is the previewFunc of "stockade cluster remove". It shows which replicas would move.
 func previewNodeRemoval(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
 	body, err := callAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/nodes/" + url.PathEscape(args[0]) + "/removal"})
 	if problem, _ := errors.AsType[*admin.Problem](err); problem != nil && problem.Code == problems.NoPath {
@@ -92,7 +93,7 @@ func previewNodeRemoval(cmd *cobra.Command, w io.Writer, args []string) (phrase 
 	if err != nil {
 		return "", err
 	}
-	if dry, _ := cmd.Flags().GetBool("dry-run"); dry { // it may be wanted as JSON
+	if dry, _ := cmd.Flags().GetBool("dry-run"); dry { // A dry run supports --json.
 		return "", printResponse(cmd, body, nodeRemovalPrinter(args[0]))
 	}
 	var pending api.Operations
@@ -102,7 +103,7 @@ func previewNodeRemoval(cmd *cobra.Command, w io.Writer, args []string) (phrase 
 	return "remove " + args[0], err
 }
 
-// nodeRemovalPrinter prints what the removal of a node does.
+// nodeRemovalPrinter returns a function that prints the consequences of removing a node.
 func nodeRemovalPrinter(node string) func(io.Writer, *api.Operations) {
 	return func(w io.Writer, pending *api.Operations) {
 		newReplicas := make(map[string][]int)
@@ -121,7 +122,8 @@ func nodeRemovalPrinter(node string) func(io.Writer, *api.Operations) {
 	}
 }
 
-// asClusterOperation has a command send the request for its argument, and show what the cluster has to do then.
+// asClusterOperation makes cmd send the request that is built from its single argument, and print the cluster's
+// pending operations. With --wait, the command runs until those operations are complete.
 func asClusterOperation(cmd *cobra.Command, request func(arg string) admin.Request) *cobra.Command {
 	wait := withAPIFlags(cmd).Flags().Bool("wait", false, "wait until the operation is complete, and show its progress")
 	cmd.Args = cobra.ExactArgs(1)
@@ -138,10 +140,11 @@ func asClusterOperation(cmd *cobra.Command, request func(arg string) admin.Reque
 	return cmd
 }
 
-// operationsPollInterval is how often a command that waits asks how far the cluster is.
+// operationsPollInterval is how often a command with --wait polls the cluster's pending operations.
 const operationsPollInterval = time.Second
 
-// waitForOperations shows what the cluster has to do, and then what is new, until it is done.
+// waitForOperations polls the cluster until it has no pending operations, and prints each change. body is the
+// response that lists the operations at the start.
 func waitForOperations(cmd *cobra.Command, body []byte) error {
 	tick := time.NewTicker(operationsPollInterval)
 	defer tick.Stop()
@@ -156,7 +159,8 @@ func waitForOperations(cmd *cobra.Command, body []byte) error {
 			return printResponse(cmd, body, showOperations)
 		}
 		if !bytes.Equal(lastShown, body) {
-			if err := printResponse(cmd, body, func(w io.Writer, pending *api.Operations) { progress.show(w, pending.Operations, time.Now()) }); err != nil {
+			showProgress := func(w io.Writer, pending *api.Operations) { progress.show(w, pending.Operations, time.Now()) }
+			if err := printResponse(cmd, body, showProgress); err != nil {
 				return err
 			}
 			lastShown = body
@@ -178,7 +182,7 @@ func waitForOperations(cmd *cobra.Command, body []byte) error {
 	}
 }
 
-// showOperations prints what the cluster is not done with.
+// showOperations prints the cluster's pending operations.
 func showOperations(w io.Writer, pending *api.Operations) {
 	if len(pending.Operations) == 0 {
 		fmt.Fprintln(w, "No pending operations")
@@ -188,14 +192,15 @@ func showOperations(w io.Writer, pending *api.Operations) {
 	new(operationsProgress).show(w, pending.Operations, time.Now())
 }
 
-// operationsProgress is what a command that waits has shown.
+// operationsProgress prints the progress of pending cluster operations across several polls. It measures the
+// remaining work in percent of one operation, so an operation that has not started counts as 100.
 type operationsProgress struct {
-	lastLines []string  // that were there the last time
-	peakWork  int       // that was left to do, in percent of one operation
-	peakAt    time.Time // when it was so much
+	lastLines []string  // The lines that described the previous poll.
+	peakWork  int       // The remaining work from which progress is measured.
+	peakAt    time.Time // When peakWork was recorded.
 }
 
-// show prints the lines that were not there the last time, and how long the rest may take.
+// show prints the lines that are new since the previous call, and an estimate of the remaining time.
 func (p *operationsProgress) show(w io.Writer, pending []api.Operation, now time.Time) {
 	lines, work := describeLostQuorums(pending), 0
 	for _, o := range pending {
@@ -213,8 +218,9 @@ func (p *operationsProgress) show(w io.Writer, pending []api.Operation, now time
 			fmt.Fprintln(w, "- "+line)
 		}
 	}
-	if work >= p.peakWork || work == 0 { // nothing goes on
-		p.peakWork, p.peakAt = work, now
+	if work >= p.peakWork || work == 0 { // There is no progress to base an estimate on.
+		p.peakWork = work
+		p.peakAt = now
 	} else if !slices.Equal(lines, p.lastLines) {
 		remaining := now.Sub(p.peakAt) * time.Duration(work) / time.Duration(p.peakWork-work)
 		fmt.Fprintf(w, "%s pending, about %v remaining\n", formatCount(len(pending), "operation"), remaining.Round(time.Second))
@@ -222,15 +228,15 @@ func (p *operationsProgress) show(w io.Writer, pending []api.Operation, now time
 	p.lastLines = lines
 }
 
-// describeLostQuorums says which shards have no majority, and which nodes they wait for.
+// describeLostQuorums returns lines that name the shards without a quorum and the nodes that they are waiting for.
 func describeLostQuorums(pending []api.Operation) (lines []string) {
-	unresponsive := make(map[int][]string) // by shard
+	unresponsive := make(map[int][]string) // Node IDs by shard.
 	for _, o := range pending {
 		if o.Kind == "awaited" && o.Shard != nil {
 			unresponsive[*o.Shard] = append(unresponsive[*o.Shard], o.Node)
 		}
 	}
-	shards := make(map[string][]int) // by those nodes
+	shards := make(map[string][]int) // Shards by the joined IDs of their unresponsive nodes.
 	for shard, nodes := range unresponsive {
 		slices.Sort(nodes)
 		names := strings.Join(nodes, ", ")
@@ -242,7 +248,7 @@ func describeLostQuorums(pending []api.Operation) (lines []string) {
 	return lines
 }
 
-// describeOperation says in a line what something waits for.
+// describeOperation describes a pending cluster operation in one line.
 func describeOperation(o api.Operation) string {
 	shard := 0
 	if o.Shard != nil {
@@ -275,7 +281,7 @@ func newClusterStatusCommand() *cobra.Command {
 	return cmd
 }
 
-// showCluster prints the nodes and the shards for people.
+// showCluster prints the output of "stockade cluster status": nodes, shards, pending operations and problems.
 func showCluster(w io.Writer, c *api.Cluster) {
 	if c.SalesStopped != nil {
 		showSalesState(w, c.SalesStopped)
@@ -304,7 +310,8 @@ func showCluster(w io.Writer, c *api.Cluster) {
 		if s.Leader != nil {
 			leader = *s.Leader
 		}
-		lag := "-" // a replica hears of the last entries with the next ones
+		// A small lag is normal, because a follower learns that entries are committed only with the next entries.
+		lag := "-"
 		if s.Lag > 10 {
 			lag = fmt.Sprint(s.Lag)
 		}
@@ -327,7 +334,7 @@ func showCluster(w io.Writer, c *api.Cluster) {
 	}
 }
 
-// formatRemedy says which command helps against a finding and on which machines, and which page has more.
+// formatRemedy formats the fix for a finding: the command to run, the nodes to run it on, and the runbook page.
 func formatRemedy(command string, nodes []string, runbook string) (text string) {
 	if command != "" && len(nodes) > 0 {
 		text = " Run on " + strings.Join(nodes, " and ") + ": " + command
@@ -340,7 +347,7 @@ func formatRemedy(command string, nodes []string, runbook string) (text string) 
 	return text
 }
 
-// formatSince says since when, if that is known, in the time of whoever looks.
+// formatSince returns a sentence such as " Since 15:04:05." in local time. It returns "" if at is zero.
 func formatSince(at api.Time) string {
 	if at == 0 {
 		return ""

@@ -8,7 +8,7 @@ import (
 	"stockade/router/api"
 )
 
-// A command that waits shows each thing once, and what is left of the time.
+// TestOperationsProgress checks that --wait prints each line only once, and estimates the remaining time.
 func TestOperationsProgress(t *testing.T) {
 	fills := func(shard, percent int) api.Operation {
 		return api.Operation{Node: "d", Kind: "fills", Shard: &shard, Percent: &percent}

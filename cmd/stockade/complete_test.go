@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// runCompletion asks for what the shell would offer for the last of args.
+// runCompletion returns the completions that the shell would offer for the last of args, and cobra's directive.
 func runCompletion(t *testing.T, args ...string) (offered []string, directive string) {
 	t.Helper()
 	r := runCLI(t, append([]string{cobra.ShellCompNoDescRequestCmd}, args...)...)
@@ -19,17 +19,20 @@ func runCompletion(t *testing.T, args ...string) (offered []string, directive st
 	return lines[:len(lines)-1], strings.TrimPrefix(lines[len(lines)-1], ":")
 }
 
-// What cobra calls its directives, as scripts see them.
+// These are the values of cobra's completion directives, as the shell scripts receive them.
 const (
-	directiveFiles, directiveNoFiles, directiveFilesByExt, directiveDirs = "0", "4", "8", "16"
+	directiveFiles      = "0"
+	directiveNoFiles    = "4"
+	directiveFilesByExt = "8"
+	directiveDirs       = "16"
 )
 
-// TestCompletion completes values and arguments: fixed values, files where a
-// file is expected, and nothing else.
+// TestCompletion checks that the shell offers fixed values where a flag has them, files where a file is expected,
+// and nothing otherwise.
 func TestCompletion(t *testing.T) {
-	t.Setenv("STOCKADE_OPS_URL", "http://127.0.0.1:1") // nobody to ask
+	t.Setenv("STOCKADE_OPS_URL", "http://127.0.0.1:1") // No node listens there.
 	for _, tc := range []struct {
-		args      string // the last one, which is completed, may be empty
+		args      string // The last argument is completed, and may be empty.
 		directive string
 		offered   []string
 	}{
@@ -69,8 +72,7 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
-// checkSKUCompletion lets the shell complete SKUs of a running cluster, which has
-// demo and shoes.
+// checkSKUCompletion checks the completion of SKU names against a running cluster that has the SKUs demo and shoes.
 func checkSKUCompletion(t *testing.T) {
 	t.Helper()
 	for _, tc := range []struct {

@@ -34,7 +34,9 @@ preview their effect.
 		Example: "  STOCKADE_SHARDS=8 stockade config print --origins --log-level debug",
 	}
 	cmd.Flags().BoolVar(&origins, "origins", false, "show the source of each value")
-	return withSettings(cmd, settings.ForAll, func(cmd *cobra.Command, s settings.Values) error { return printSettings(cmd, s, origins) })
+	return withSettings(cmd, settings.ForAll, func(cmd *cobra.Command, s settings.Values) error {
+		return printSettings(cmd, s, origins)
+	})
 }
 
 func printSettings(cmd *cobra.Command, loaded settings.Values, origins bool) error {
@@ -57,8 +59,8 @@ func printSettings(cmd *cobra.Command, loaded settings.Values, origins bool) err
 	return nil
 }
 
-// yamlScalar writes a value so that YAML reads the same text: numbers and
-// booleans bare, the rest in quotes.
+// yamlScalar formats text so that a YAML parser reads the same text back. It quotes everything except integers and
+// booleans.
 func yamlScalar(text string) string {
 	if n, err := strconv.Atoi(text); err == nil && strconv.Itoa(n) == text || text == "true" || text == "false" {
 		return text

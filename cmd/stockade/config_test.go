@@ -8,7 +8,7 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// findPrintedSetting is what `config print --origins` shows of one setting: value and origin.
+// findPrintedSetting returns the value and the source of one setting in the output of "config print --origins".
 func findPrintedSetting(t *testing.T, output, name string) (text, origin string) {
 	t.Helper()
 	for line := range strings.Lines(output) {
@@ -21,7 +21,7 @@ func findPrintedSetting(t *testing.T, output, name string) (text, origin string)
 	return "", ""
 }
 
-// TestSettingPrecedence gives settings in all four ways and looks which one wins.
+// TestSettingPrecedence sets values in all four sources and checks which source wins.
 func TestSettingPrecedence(t *testing.T) {
 	path := testfile.Write(t, "stockade.yaml", "shards: 5\nlog-level: warn\nhttp: 127.0.0.1:9400\nseed: [a=1, b=2]\ninsecure: true\n")
 	t.Setenv("STOCKADE_LOG_LEVEL", "error")
@@ -42,7 +42,8 @@ func TestSettingPrecedence(t *testing.T) {
 	}
 }
 
-// TestConfigPrintRoundTrip loads the output of config print as a file.
+// TestConfigPrintRoundTrip checks that the output of "config print" loads as a configuration file with the same
+// values.
 func TestConfigPrintRoundTrip(t *testing.T) {
 	first := runCLI(t, "config", "print", "--shards", "7", "--seed", "a=1", "--seed", "b=2", "--insecure")
 	first.Expect(t, exitOK)
@@ -53,7 +54,7 @@ func TestConfigPrintRoundTrip(t *testing.T) {
 		t.Errorf("read back:\n%s\nwritten:\n%s", second.Stdout, first.Stdout)
 	}
 	if !strings.Contains(first.Stdout, `seed: "a=1,b=2"`) {
-		t.Errorf("a repeated flag adds up: %s", first.Stdout)
+		t.Errorf("config print printed %s, want both values of the repeated --seed flag", first.Stdout)
 	}
 }
 
@@ -94,7 +95,7 @@ func TestUnknownSettings(t *testing.T) {
 	})
 }
 
-// TestBadValues gives every kind of setting invalid values.
+// TestBadValues checks the error message for invalid values of every kind of setting.
 func TestBadValues(t *testing.T) {
 	for _, tc := range []struct{ flag, text, says string }{
 		{"shards", "many", "must be an integer from 1 to 1024"},
@@ -129,7 +130,7 @@ func TestBadValues(t *testing.T) {
 	}
 }
 
-// TestBadValuesInFiles gives values that flags can't have.
+// TestBadValuesInFiles checks the error messages for invalid values in a configuration file.
 func TestBadValuesInFiles(t *testing.T) {
 	for _, tc := range []struct{ name, text, says string }{
 		{"null", "shards:\n", "setting shards is \"\" (file"},
@@ -163,7 +164,8 @@ func TestNonLoopbackAddressRequiresTLS(t *testing.T) {
 	}
 }
 
-// TestStartupErrorIsLoggedAsJSON: a log that is JSON has the reason why a process did not start, wherever it was said that it is.
+// TestStartupErrorIsLoggedAsJSON checks that a startup error is a JSON log record if any source selects the JSON
+// log format.
 func TestStartupErrorIsLoggedAsJSON(t *testing.T) {
 	bad := testfile.Write(t, "node.yaml", "log-format: json\nshards: many\n")
 	for want, args := range map[string][]string{
@@ -175,7 +177,7 @@ func TestStartupErrorIsLoggedAsJSON(t *testing.T) {
 		var line struct{ Level, Msg string }
 		r := runCLI(t, args...)
 		if err := json.Unmarshal([]byte(r.Stderr), &line); err != nil || r.Code == exitOK || line.Level != "ERROR" || !strings.Contains(line.Msg, want) {
-			t.Errorf("%v: exit code %d, %s", args, r.Code, r.Stderr)
+			t.Errorf("%v: got exit code %d and %s, want a failure with a JSON error that contains %q", args, r.Code, r.Stderr, want)
 		}
 	}
 }

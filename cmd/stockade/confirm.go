@@ -7,7 +7,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// previewFunc tells what a command would do that can't be taken back, and gives the words to type for it; "": it does no harm.
+// previewFunc writes to w what an irreversible command would do. It returns the phrase that the user must type to
+// confirm, or "" if no confirmation is needed.
 type previewFunc func(cmd *cobra.Command, w io.Writer, args []string) (words string, err error)
 
 // addYesFlag gives a command --yes, which skips its confirmation prompt.
@@ -17,9 +18,11 @@ func addYesFlag(cmd *cobra.Command) *bool {
 	return yes
 }
 
-// withConfirmation has a command tell its harm first, and ask. It asks only who can answer: scripts go on without.
+// withConfirmation makes cmd show a preview and ask for confirmation before it runs, and adds --yes and --dry-run.
+// It asks only if standard input is a terminal, so scripts run without a prompt.
 func withConfirmation(cmd *cobra.Command, preview previewFunc) *cobra.Command {
-	yes, dryRun := addYesFlag(markDestructive(cmd)), cmd.Flags().Bool("dry-run", false, "show what would happen without changing anything")
+	yes := addYesFlag(markDestructive(cmd))
+	dryRun := cmd.Flags().Bool("dry-run", false, "show what would happen without changing anything")
 	runCommand := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *dryRun {
@@ -27,7 +30,8 @@ func withConfirmation(cmd *cobra.Command, preview previewFunc) *cobra.Command {
 			return err
 		}
 		if !*yes && isTerminal(cmd.InOrStdin()) {
-			phrase, err := preview(cmd, cmd.ErrOrStderr(), args) // the output may be for a program
+			// The preview goes to standard error, because a program may be reading standard output.
+			phrase, err := preview(cmd, cmd.ErrOrStderr(), args)
 			if err != nil {
 				return err
 			}

@@ -12,8 +12,9 @@ import (
 	mozilla "golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// TestBareGossipAddress: Kubernetes gives a pod's address without a port, and one of IPv6 without brackets. A router
-// that joins gets ready only if it reaches the node at what that has told.
+// TestBareGossipAddress checks that --gossip-advertise accepts a pod address as Kubernetes provides it, without a
+// port and without brackets for IPv6. The router becomes ready only if it reaches the node at the advertised
+// address.
 func TestBareGossipAddress(t *testing.T) {
 	for _, ip := range []string{"127.0.0.1", "::1"} {
 		t.Run(ip, func(t *testing.T) {
@@ -26,15 +27,15 @@ func TestBareGossipAddress(t *testing.T) {
 			ports := []string{"--http", free, "--ops", free, "--gossip", free, "--gossip-advertise", ip}
 			node := startCLI(t, append([]string{"node", "--id", "a", "--initial-cluster", "a=" + peer, "--shards", "1", "--data-dir", t.TempDir()}, ports...)...)
 			if host, port, err := net.SplitHostPort(node.addrs.Gossip); err != nil || host != ip || port == "0" {
-				t.Fatalf("the node tells %s", node.addrs.Gossip)
+				t.Fatalf("the node advertises %s, want host %s and a nonzero port", node.addrs.Gossip, ip)
 			}
 			startCLI(t, append([]string{"router", "--join", node.addrs.Gossip}, ports...)...)
 		})
 	}
 }
 
-// TestPublicAuthorities: where the system has none, as in the image, the program trusts those of Mozilla. A process
-// reads its system's once, so the test starts another.
+// TestPublicAuthorities checks that the program trusts Mozilla's CAs on a system that has none, such as the
+// container image. A process loads the system's CAs only once, so the test runs in a subprocess.
 func TestPublicAuthorities(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("other systems always have authorities")
@@ -43,13 +44,13 @@ func TestPublicAuthorities(t *testing.T) {
 		again := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestPublicAuthorities$", "-test.v")
 		again.Env = append(os.Environ(), "SSL_CERT_FILE="+os.DevNull, "SSL_CERT_DIR="+t.TempDir())
 		if out, err := again.CombinedOutput(); err != nil || !strings.Contains(string(out), "--- PASS") {
-			t.Errorf("%v: %s", err, out)
+			t.Errorf("the subprocess returned %v, want it to pass: %s", err, out)
 		}
 		return
 	}
-	for root := range mozilla.Roots() { // this package only lists them
+	for root := range mozilla.Roots() { // This package lists the CAs without installing them.
 		cert, err := x509.ParseCertificate(root.Certificate)
-		if err != nil || cert.Subject.CommonName != "ISRG Root X1" { // of Let's Encrypt
+		if err != nil || cert.Subject.CommonName != "ISRG Root X1" { // Let's Encrypt
 			continue
 		}
 		if _, err := cert.Verify(x509.VerifyOptions{CurrentTime: cert.NotBefore}); err != nil {

@@ -16,7 +16,7 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// deployFiles are the files that configure or start Stockade.
+// deployFiles lists the files in deploy that configure or start Stockade.
 var deployFiles = []string{
 	"container/Containerfile", "container/compose.yml", "kubernetes/stockade.yaml", "systemd/stockade@.service", "systemd/stockade-backup.service",
 }
@@ -30,8 +30,8 @@ var (
 	probePathPattern = regexp.MustCompile(`(?:path: "?|uri )(/[a-z]+)`)
 )
 
-// TestDeployedSettingsExist: every flag, variable and name in these files is a setting of
-// a command, and every requested path is one of the ops port.
+// TestDeployedSettingsExist checks that every flag, variable and configuration key in deployFiles belongs to a
+// command, and that every probed path exists on the admin port.
 func TestDeployedSettingsExist(t *testing.T) {
 	help := ""
 	for _, command := range []string{"node", "router", "health", "certs create", "sku put", "token create", "backup"} {
@@ -40,7 +40,7 @@ func TestDeployedSettingsExist(t *testing.T) {
 	known := func(flag string) bool {
 		return strings.Contains(help, " "+flag+" ") || strings.Contains(help, " "+flag+"\n")
 	}
-	others := map[string]bool{ // of other programs in these files
+	others := map[string]bool{ // Flags of other programs in these files.
 		"--from": true, "--chown": true, "--interval": true, "--timeout": true, "--start-period": true, "--build": true, "--build-arg": true, "--from-file": true, "--target": true, "--storage": true,
 	}
 	seen := 0
@@ -67,25 +67,25 @@ func TestDeployedSettingsExist(t *testing.T) {
 		for _, m := range probePathPattern.FindAllStringSubmatch(text, -1) {
 			seen++
 			if !slices.Contains([]string{"/livez", "/readyz", "/startupz", "/metrics", "/data"}, m[1]) {
-				t.Errorf("%s asks for %s", name, m[1])
+				t.Errorf("%s uses the path %s, want a probe or metrics path", name, m[1])
 			}
 		}
 	}
 	if seen < 60 {
-		t.Errorf("only %d were looked at: do the files still look like that?", seen)
+		t.Errorf("found %d settings and paths, want at least 60; the patterns may no longer match the files", seen)
 	}
 }
 
-// gracePeriodPattern are how long others wait for the end of a process before they kill it, in seconds.
+// gracePeriodPattern matches the number of seconds that a service manager waits before it kills a stopping process.
 var gracePeriodPattern = regexp.MustCompile(`(?:TimeoutStopSec=|stop_grace_period: |terminationGracePeriodSeconds: )(\d+)`)
 
-// TestGracePeriodsExceedStopTimeout: nobody kills a process that takes as long as --stop-timeout may allow, after the five seconds
-// that load balancers get.
+// TestGracePeriodsExceedStopTimeout checks that each grace period is longer than the maximum --stop-timeout plus
+// the five seconds that load balancers get.
 func TestGracePeriodsExceedStopTimeout(t *testing.T) {
 	for file, want := range map[string]int{"systemd/stockade@.service": 1, "container/compose.yml": 1, "kubernetes/stockade.yaml": 2} {
 		found := gracePeriodPattern.FindAllStringSubmatch(testfile.Read(t, filepath.Join(deployDir, file)), -1)
 		if len(found) != want {
-			t.Errorf("%s: %q", file, found)
+			t.Errorf("%s has the grace periods %q, want %d of them", file, found, want)
 		}
 		for _, grace := range found {
 			seconds, _ := strconv.Atoi(grace[1])
@@ -94,8 +94,8 @@ func TestGracePeriodsExceedStopTimeout(t *testing.T) {
 	}
 }
 
-// TestKubernetesCertificatesCoverHostNames makes the certificates as the manifest says, and wants them to be valid for all names that it
-// has. OpenSSL and Node.js take a star only before two more labels.
+// TestKubernetesCertificatesCoverHostNames creates the certificates as the manifest instructs, and checks that they
+// cover all hostnames in the manifest. OpenSSL and Node.js accept a wildcard only if at least two labels follow it.
 func TestKubernetesCertificatesCoverHostNames(t *testing.T) {
 	manifest, dir := testfile.Read(t, filepath.Join(deployDir, "kubernetes/stockade.yaml")), filepath.Join(t.TempDir(), "certs")
 	_, command, _ := strings.Cut(manifest, "stockade certs create certs ")
@@ -122,11 +122,11 @@ func TestKubernetesCertificatesCoverHostNames(t *testing.T) {
 		}
 	}
 	if len(hosts) < 5 {
-		t.Errorf("it has only %q", hosts)
+		t.Errorf("the manifest has the hostnames %q, want at least 5", hosts)
 	}
 }
 
-// TestSystemdUnits has systemd verify the units, for a node and for a router.
+// TestSystemdUnits runs systemd-analyze on the units for a node, a router and backups.
 func TestSystemdUnits(t *testing.T) {
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		t.Skip("systemd-analyze is not installed: make deps installs it")

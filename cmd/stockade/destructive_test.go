@@ -15,7 +15,8 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// TestDestructiveCommandPreviews: what can't be taken back says what it would hit. The file for support has no secret.
+// TestDestructiveCommandPreviews checks that irreversible commands show what they would affect. It also checks that
+// a support bundle contains no secrets.
 func TestDestructiveCommandPreviews(t *testing.T) {
 	dir := t.TempDir()
 	r := startCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir)...)
@@ -24,7 +25,7 @@ func TestDestructiveCommandPreviews(t *testing.T) {
 		t.Helper()
 		got := runCLI(t, append(args, "--ops-url", "http://"+r.addrs.Ops, "--token", token)...)
 		if got.Code != code || !strings.Contains(got.Stdout+got.Stderr, wantText) {
-			t.Errorf("%v ends with %d, and says %s%s", args, got.Code, got.Stdout, got.Stderr)
+			t.Errorf("%v: got exit code %d and %s%s, want %d and %q", args, got.Code, got.Stdout, got.Stderr, code, wantText)
 		}
 		return got.Stdout
 	}
@@ -32,7 +33,7 @@ func TestDestructiveCommandPreviews(t *testing.T) {
 	apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "k", map[string]any{"sku": "demo", "quantity": 2, "buyer_id": "b17"}).Decode(t, &reservation)
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+reservation.ID+"/confirm", "", nil)
 	expectRun(exitOK, "confirmed: 2 × demo", "buyer", "erase", "b17", "--dry-run")
-	expectRun(exitOK, "appears in 1 record ", "buyer", "erase", "b17", "--dry-run") // it still is
+	expectRun(exitOK, "appears in 1 record ", "buyer", "erase", "b17", "--dry-run") // The first dry run erased nothing.
 	expectRun(exitOK, "of which 2 are committed. Its stock and policy will be deleted permanently.\nThe SKU was last requested", "sku", "delete", "demo", "--dry-run")
 
 	expectRun(exitError, "from 60 days to 1 hour", "cluster", "set", "returns-for", "60m")
@@ -65,17 +66,17 @@ func TestDestructiveCommandPreviews(t *testing.T) {
 	all := readZipAsText(t, file)
 	for _, want := range []string{"doctor.json", "inspect.json", "nodes/n3/metrics.txt", "nodes/n3/goroutines.txt", "stockade_shard_ready", "the log of stockade*"} {
 		if !strings.Contains(all, want) {
-			t.Errorf("it has no %s", want)
+			t.Errorf("the support bundle does not contain %s", want)
 		}
 	}
 	for _, secret := range []string{token, secrets.HashSecret, secrets.Members[0].Incarnation, "b17\""} {
 		if strings.Contains(all, secret) {
-			t.Errorf("it has %s", secret)
+			t.Errorf("the support bundle contains the secret %s", secret)
 		}
 	}
 }
 
-// readZipAsText gives the names and contents of all files of an archive.
+// readZipAsText returns the names and contents of all files in a ZIP archive as one string.
 func readZipAsText(t *testing.T, file string) string {
 	t.Helper()
 	archive, err := zip.OpenReader(file)

@@ -24,7 +24,7 @@ import (
 	"stockade/router/api"
 )
 
-// runShell runs lines as a user would paste them.
+// runShell runs lines in a shell, as if a user had pasted them, and returns the output.
 func runShell(t *testing.T, lines []string) string {
 	t.Helper()
 	if _, err := exec.LookPath("curl"); err != nil {
@@ -32,12 +32,13 @@ func runShell(t *testing.T, lines []string) string {
 	}
 	out, err := exec.CommandContext(t.Context(), "sh", "-e", "-c", strings.Join(lines, "\n")).CombinedOutput()
 	if err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("the shell commands failed with %v: %s", err, out)
 	}
 	return string(out)
 }
 
-// documentedCommands is the commands of a page, or of a section of it, with a cluster's addresses.
+// documentedCommands returns the shell blocks of a page or of one of its sections, with the default addresses
+// replaced by addrs.
 func documentedCommands(t *testing.T, page, section string, addrs addresses) []string {
 	t.Helper()
 	_, part, _ := strings.Cut(testfile.Read(t, "../../"+page), section)
@@ -49,20 +50,20 @@ func documentedCommands(t *testing.T, page, section string, addrs addresses) []s
 		lines = append(lines, strings.NewReplacer("127.0.0.1:8400", addrs.HTTP, "127.0.0.1:8401", addrs.Ops).Replace(block[1]))
 	}
 	if len(lines) < 2 {
-		t.Fatalf("%s has %d blocks of commands", page, len(lines))
+		t.Fatalf("%s has %d blocks of commands, want at least 2", page, len(lines))
 	}
 	return lines
 }
 
-// TestFreshClone follows the README in a clone: its two commands are there, the first one sells and shows it
-// on the console, and the tour works meanwhile.
+// TestFreshClone follows the README in a fresh clone. It checks that both opening commands exist, that the first
+// one starts a demo sale with a console, and that the quick tour works against that cluster.
 func TestFreshClone(t *testing.T) {
 	if testing.Short() {
 		t.Skip("compiles the program")
 	}
 	commands := regexp.MustCompile("(?m)^(go run .*?dev.*?|make test) +#").FindAllStringSubmatch(testfile.Read(t, "../../README.md"), -1)
 	if len(commands) != 2 {
-		t.Fatalf("the README begins with %q", commands)
+		t.Fatalf("the README begins with the commands %q, want 2", commands)
 	}
 	dir := t.TempDir()
 	script := fmt.Sprintf("git clone -q ../.. %[1]s/clone && cd %[1]s/clone && %[2]s -n && exec %[3]s", dir, commands[1][1], commands[0][1])
@@ -84,7 +85,7 @@ func TestFreshClone(t *testing.T) {
 		return errors.Join(err, json.Unmarshal(text, &addrs))
 	})
 	if page := runShell(t, []string{"curl -s -H Accept:text/html http://" + addrs.Ops}); !strings.Contains(page, "<title>Stockade</title>") {
-		t.Errorf("the console is %s", page)
+		t.Errorf("the admin port serves %s, want the console", page)
 	}
 	await.Eventually(t, "a sale", clitest.Timeout, func() error {
 		if r := runCLI(t, "top", "--ops-url", "http://"+addrs.Ops); !strings.Contains(r.Stdout, " available of 24,000 ") {
@@ -104,32 +105,31 @@ export GOMODCACHE=$(go env GOMODCACHE) GOPATH=%[1]s/go GOBIN= STOCKADE_OPS_URL=h
 	}
 }
 
-// expectInOrder finds one pattern after the other.
+// expectInOrder checks that out matches each regular expression, in order.
 func expectInOrder(t *testing.T, out string, steps ...string) {
 	t.Helper()
 	for _, step := range steps {
 		at := regexp.MustCompile(step).FindStringIndex(out)
 		if at == nil {
-			t.Fatalf("there is no %s in %s", step, out)
+			t.Fatalf("no match for %s in the remaining output %s", step, out)
 		}
 		out = out[at[1]:]
 	}
 }
 
-// TestDev starts dev, pastes the commands of its banner, looks at the stock with the command line, and
-// stops it.
+// TestDev starts "stockade dev", runs the commands in its banner, exercises the CLI against it, and stops it.
 func TestDev(t *testing.T) {
 	if testing.Short() {
-		t.Skip("doctor wants answers in time, by the real clock: make check")
+		t.Skip("doctor has real-time deadlines; make check runs this test")
 	}
-	t.Setenv("TMPDIR", t.TempDir()) // without directories of other runs
+	t.Setenv("TMPDIR", t.TempDir()) // Hide the directories of other runs.
 	r := startCLI(t, clitest.OnFreePorts("dev")...)
 	banner := regexp.MustCompile(`(?m)^  (?:id=|curl ).*$`).FindAllString(r.stdout.String(), -1)
 	if len(banner) != 3 {
 		t.Fatalf("the banner has %d commands to paste, want 3: %s", len(banner), r.stdout)
 	}
 	if out := runShell(t, banner); !strings.Contains(out, `"confirmed"`) || !strings.Contains(out, `"available":999`) {
-		t.Errorf("the banner's commands print %s", out)
+		t.Errorf("the banner's commands print %s, want a confirmed reservation and 999 available units", out)
 	}
 	checkSKUCommands(t, r.addrs.Ops)
 	dir := regexp.MustCompile(`data in (\S+)`).FindStringSubmatch(r.stdout.String())
@@ -138,22 +138,22 @@ func TestDev(t *testing.T) {
 		t.Errorf("the temporary directory %s is still there: %v", dir[1], err)
 	}
 	if r.stderr.String() != "" {
-		t.Errorf("a run without trouble writes to standard error: %s", r.stderr)
+		t.Errorf("a successful run wrote %s to standard error, want nothing", r.stderr)
 	}
 }
 
-// checkSKUCommands uses each command of `stockade sku`.
+// checkSKUCommands runs the health and "stockade sku" commands against a cluster, and checks their output.
 func checkSKUCommands(t *testing.T, ops string) {
 	t.Helper()
 	t.Setenv("STOCKADE_OPS_URL", "http://"+ops)
 	for args, want := range map[string]string{"health": "ready\n", "health --live": "live\n", "health --json": `"ready":true`} {
 		if r := runCLI(t, strings.Fields(args)...); r.Code != exitOK || !strings.Contains(r.Stdout, want) {
-			t.Errorf("%s: %+v", args, r)
+			t.Errorf("%s returned %+v, want success and %q", args, r, want)
 		}
 	}
 	for _, tc := range []struct {
 		args string
-		want string // in the output
+		want string // A substring of the output.
 	}{
 		{"put shoes --on-hand 50 --max-per-buyer 2 --sale-ends-at 2040-01-01T00:00:00Z", "max per buyer        2\n"},
 		{"put shoes --replace --max-per-buyer 3 --if-match 1", "sale                 open\n"},
@@ -185,7 +185,7 @@ func checkSKUCommands(t *testing.T, ops string) {
 		r := runCLI(t, append([]string{"sku"}, strings.Fields(tc.args)...)...)
 		r.Expect(t, exitOK)
 		if !strings.Contains(r.Stdout, tc.want) {
-			t.Errorf("sku %s prints no %q: %s", tc.args, tc.want, r.Stdout)
+			t.Errorf("the output of sku %s does not contain %q: %s", tc.args, tc.want, r.Stdout)
 		}
 	}
 	checkSKUCommandErrors(t)
@@ -196,8 +196,8 @@ func checkSKUCommands(t *testing.T, ops string) {
 // apiTermPattern matches terms of the API that the command line should translate.
 var apiTermPattern = regexp.MustCompile(`Idempotency-Key|If-(None-)?Match|ETag|parameter|header|use /|[: ]/[a-z_]+ must|[a-z]_[a-z]`)
 
-// checkSKUCommandErrors makes mistakes with `stockade sku`: each is reported once, in one line, with
-// the names of flags and arguments, or as the problem document with --json.
+// checkSKUCommandErrors runs invalid "stockade sku" commands. Each error must be one line that names flags and
+// arguments or, with --json, a problem document.
 func checkSKUCommandErrors(t *testing.T) {
 	t.Helper()
 	runCLI(t, "sku", "set", "shoes", "--max-per-buyer", "4", "--sale-ends-at", "2040-01-01T00:00:00Z").Expect(t, exitOK)
@@ -234,18 +234,18 @@ func checkSKUCommandErrors(t *testing.T) {
 	} {
 		args := append([]string{"sku"}, tc.args...)
 		r := runCLI(t, args...)
-		if tc.code != "invalid-request" { // the fields say it all
+		if tc.code != "invalid-request" { // Field errors need no further explanation.
 			tc.says = append(tc.says, "(stockade explain "+tc.code+")")
 		}
 		r.Expect(t, exitError, tc.says...)
 		if word := apiTermPattern.FindString(r.Stderr); word != "" || strings.Contains(r.Stderr, "Invalid request") {
-			t.Errorf("%v speaks the API's language (%q): %s", tc.args, word, r.Stderr)
+			t.Errorf("the error of %v contains the API term %q, want flags and arguments: %s", tc.args, word, r.Stderr)
 		}
 		r = runCLI(t, append(args, "--json")...)
 		r.Expect(t, exitError)
 		var p api.Problem
 		if err := json.Unmarshal([]byte(r.Stderr), &p); err != nil || p.Code != tc.code || p.Status == 0 || r.Stdout != "" {
-			t.Errorf("%v --json prints %q and the problem %s: %v", tc.args, r.Stdout, r.Stderr, err)
+			t.Errorf("%v --json printed %q and the problem %s (%v), want only a problem with code %s", tc.args, r.Stdout, r.Stderr, err, tc.code)
 		}
 	}
 	nowhere := []string{"sku", "get", "demo", "--ops-url", "http://127.0.0.1:1"}
@@ -256,7 +256,8 @@ func checkSKUCommandErrors(t *testing.T) {
 	runCLI(t, "sku", "set", "shoes", "--if-match", "0").Expect(t, exitUsage, "--if-match")
 }
 
-// TestDevReusesStoredSettings starts dev on the data of another size.
+// TestDevReusesStoredSettings checks that a restart uses the cluster settings in the data directory, and rejects
+// flags that contradict them.
 func TestDevReusesStoredSettings(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	r := startCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--nodes", "1", "--shards", "3", "--retention", "5m")...)
@@ -289,7 +290,7 @@ func TestPortInUse(t *testing.T) {
 		args := append(clitest.OnFreePorts("dev"), "--"+name, addr)
 		runCLI(t, args...).Expect(t, exitError, addr, "--"+name, "the port is in use")
 	}
-	// The ports that are not given follow from those that are.
+	// The default peer port is derived from --http.
 	host := clitest.LoopbackPrefix() + "1"
 	second, err := net.Listen("tcp", host+":8412")
 	if err != nil {
@@ -298,12 +299,12 @@ func TestPortInUse(t *testing.T) {
 	defer func() { _ = second.Close() }()
 	runCLI(t, "dev", "--http", host+":8410", "--ops", host+":0").Expect(t, exitError, host+":8412", "--peer")
 	runCLI(t, "dev", "--http", host+":8400", "--ops", host+":0").Expect(t, exitError, host+":8412", "--peer", "10 ports higher")
-	// Nodes on one machine that would share a gossip port say so before they form a cluster.
+	// A node reports a gossip port conflict before it forms a cluster.
 	runCLI(t, clitest.OnFreePorts("node", "--id", "a", "--initial-cluster", "a=127.0.0.1:1,b=127.0.0.1:2", "--data-dir", t.TempDir(), "--gossip", addr)...).
 		Expect(t, exitError, addr, "--gossip", "the port is in use")
 }
 
-// checkDoctor examines a running dev.
+// checkDoctor checks the output of "stockade doctor" for a running development cluster.
 func checkDoctor(t *testing.T) {
 	t.Helper()
 	r := runCLI(t, "doctor", "--json", "--data-dir", t.TempDir())
@@ -312,20 +313,20 @@ func checkDoctor(t *testing.T) {
 	for line := range strings.Lines(r.Stdout) {
 		var f doctor.Finding
 		if err := json.Unmarshal([]byte(line), &f); err != nil {
-			t.Fatalf("%s: %v", line, err)
+			t.Fatalf("cannot parse the finding %s: %v", line, err)
 		}
 		findings[f.Check] = f
 	}
 	for _, check := range []string{"nodes", "versions", "shards", "replicas", "invariants", "clocks", "disks", "files", "certs", "backups"} {
 		if findings[check].Message == "" {
-			t.Errorf("nothing is said of %s: %s", check, r.Stdout)
+			t.Errorf("doctor printed no finding for the check %s: %s", check, r.Stdout)
 		}
 	}
 	if !strings.Contains(findings["data-dir"].Message, "a write with fsync takes ") {
-		t.Errorf("the disk: %+v", findings["data-dir"])
+		t.Errorf("the data-dir finding is %+v, want the fsync latency", findings["data-dir"])
 	}
 	r = runCLI(t, "doctor", "--ops-url", "http://127.0.0.1:1", "--ops-url", os.Getenv("STOCKADE_OPS_URL"))
 	if r.Code != exitError || r.Stderr != "" || !strings.Contains(r.Stdout, "problem  ops-url     request failed: http://127.0.0.1:1: ") || !strings.Contains(r.Stdout, "all nodes are running and can reach each other") {
-		t.Errorf("exit code %d, %s%s", r.Code, r.Stderr, r.Stdout)
+		t.Errorf("got exit code %d and %s%s, want a problem for the first URL and healthy nodes through the second", r.Code, r.Stderr, r.Stdout)
 	}
 }

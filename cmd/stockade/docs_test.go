@@ -18,8 +18,8 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// update rewrites what is generated instead of comparing, for example
-// go test ./cmd/stockade -run TestConfigurationPage -update
+// update makes the tests rewrite generated files instead of comparing them, as in "go test ./cmd/stockade -run
+// TestConfigurationPage -update".
 var update = flag.Bool("update", false, "rewrite what is generated: tables in docs, help texts")
 
 const (
@@ -33,8 +33,8 @@ func TestConfigurationPage(t *testing.T) {
 	checkGeneratedTable(t, "configuration.md", tableBegin, tableEnd, settingsTable())
 }
 
-// checkGeneratedTable compares the generated part of a page, between two markers, or
-// rewrites it.
+// checkGeneratedTable compares the text between two markers of a docs page with table. With -update, it rewrites
+// the text.
 func checkGeneratedTable(t *testing.T, name, begin, end, table string) {
 	t.Helper()
 	path := filepath.Join(docsDir, name)
@@ -49,14 +49,14 @@ func checkGeneratedTable(t *testing.T, name, begin, end, table string) {
 		return
 	}
 	if !*update {
-		t.Fatalf("%s is not what the program has: run %s with -update and look at the difference", path, t.Name())
+		t.Fatalf("%s is out of date: run %s with -update and review the difference", path, t.Name())
 	}
 	if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// settingsTable is the page's table.
+// settingsTable generates the Markdown table of all settings.
 func settingsTable() string {
 	var b strings.Builder
 	b.WriteString("| Flag | Environment variable | Default | Applies to | Description |\n|---|---|---|---|---|\n")
@@ -91,11 +91,11 @@ func scopeNames(s settings.Scope) string {
 	return strings.Join(names, ", ")
 }
 
-// invocationPattern matches a run of the program in a document, to the end of its line
-// or its code span; a backslash continues the line.
+// invocationPattern matches a stockade command in a document, up to the end of its line or code span. A backslash
+// continues the line.
 var invocationPattern = regexp.MustCompile("(?:stockade|\\./cmd/stockade|bin/stockade) ((?:[a-z]+ ?)+[^`\n]*(?:\\\\\n[^`\n]*)*)")
 
-// otherProgramPattern are runs of programs whose arguments are named stockade.
+// otherProgramPattern matches commands of other programs that have "stockade" as an argument.
 var otherProgramPattern = regexp.MustCompile("(?:helm|kubectl) [^`\n]*")
 
 var flagNamePattern = regexp.MustCompile(`--([a-z][a-z-]*)`)
@@ -116,7 +116,7 @@ func TestDocumentedFlagsExist(t *testing.T) {
 	}
 }
 
-// TestDocumentedCommandsExist covers code spans and blocks.
+// TestDocumentedCommandsExist checks that every stockade command in the code spans and blocks of the docs exists.
 func TestDocumentedCommandsExist(t *testing.T) {
 	known := make(map[string]bool)
 	for _, c := range newRootCommand().Commands() {
@@ -152,7 +152,7 @@ func eachCommand(c *cobra.Command, visit func(*cobra.Command)) {
 	}
 }
 
-// TestHelp asks every command for its help: it must say what the command does and explain its flags.
+// TestHelp checks that every command's help has a summary and describes each flag.
 func TestHelp(t *testing.T) {
 	eachCommand(newRootCommand(), func(c *cobra.Command) {
 		if slices.Contains(strings.Fields(c.CommandPath()), "completion") {
@@ -161,7 +161,7 @@ func TestHelp(t *testing.T) {
 		r := runCLI(t, append(strings.Fields(c.CommandPath()), "--help")[1:]...)
 		r.Expect(t, exitOK)
 		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
-			t.Errorf("%s: the short help is %q", c.CommandPath(), c.Short)
+			t.Errorf("%s: the summary is %q, want text without a final period", c.CommandPath(), c.Short)
 		}
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			if !f.Hidden && (f.Usage == "" || !strings.Contains(r.Stdout, "--"+f.Name)) {
@@ -171,7 +171,7 @@ func TestHelp(t *testing.T) {
 	})
 }
 
-// TestHelpOfDev compares a whole help text, as an example of all.
+// TestHelpOfDev compares the whole help text of one command with a golden file.
 func TestHelpOfDev(t *testing.T) {
 	t.Setenv("COLUMNS", "")
 	r := runCLI(t, "dev", "--help")
@@ -191,7 +191,7 @@ func TestVersion(t *testing.T) {
 	r := runCLI(t, "version")
 	r.Expect(t, exitOK)
 	if !strings.HasPrefix(r.Stdout, "stockade ") || strings.Count(r.Stdout, "\n") != 1 {
-		t.Errorf("version prints %q", r.Stdout)
+		t.Errorf("version prints %q, want one line that starts with the program's name", r.Stdout)
 	}
 }
 
@@ -200,7 +200,7 @@ func TestExplain(t *testing.T) {
 		r := runCLI(t, "explain", code)
 		r.Expect(t, exitOK)
 		if !strings.HasPrefix(r.Stdout, code+" ") {
-			t.Errorf("explain %s prints %q", code, r.Stdout)
+			t.Errorf("explain %s prints %q, want it to start with the code", code, r.Stdout)
 		}
 	}
 	list := runCLI(t, "explain")
@@ -212,12 +212,12 @@ func TestExplain(t *testing.T) {
 	conflicts := runCLI(t, "explain", "409")
 	conflicts.Expect(t, exitOK)
 	if !strings.Contains(conflicts.Stdout, "insufficient-stock ") || strings.Contains(conflicts.Stdout, "not-ready ") {
-		t.Errorf("explain 409 prints %s", conflicts.Stdout)
+		t.Errorf("explain 409 prints %s, want only codes with status 409", conflicts.Stdout)
 	}
 	runCLI(t, "explain", "402").Expect(t, exitError, "402", "stockade explain")
 	for _, typed := range []string{"sold-out", "soldout"} {
 		if r := runCLI(t, "explain", typed); !strings.HasPrefix(r.Stdout, "insufficient-stock") {
-			t.Errorf("%s is explained by %s", typed, r.Stdout)
+			t.Errorf("explain %s prints %s, want insufficient-stock", typed, r.Stdout)
 		}
 	}
 	runCLI(t, "explain", "insufficient-stok").Expect(t, exitError, `did you mean "insufficient-stock"?`)

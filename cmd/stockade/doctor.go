@@ -42,7 +42,7 @@ small temporary file there to measure fsync latency. Each sale waits for two fsy
 			return err
 		}
 		findings := doctor.Examine(cmd.Context(), client, s.OpsURLs(), s.Text("data-dir"))
-		if wantsJSON(cmd) { // one a line
+		if wantsJSON(cmd) { // Print one JSON document per line.
 			for _, f := range findings {
 				if err := printDocument(cmd, f, nil); err != nil {
 					return err
@@ -58,7 +58,7 @@ small temporary file there to measure fsync latency. Each sale waits for two fsy
 	})
 }
 
-// showFindings prints one finding a line.
+// showFindings prints one line per finding.
 func showFindings(w io.Writer, findings []doctor.Finding) {
 	for _, f := range findings {
 		fmt.Fprintf(w, "%s\t%s\t%s", f.Level, f.Check, f.Message)

@@ -68,11 +68,11 @@ and another takes over if that process exits.`,
 	return withSettings(cmd, settings.ForCommands, e.run)
 }
 
-// postgresTimeout is how long PostgreSQL may take for a batch of events: some seconds, and whatever locks
-// people hold on the tables.
+// postgresTimeout is how long PostgreSQL may take to write a batch of events. The write needs a few seconds, and
+// the rest allows for locks that other clients hold on the tables.
 const postgresTimeout = time.Minute
 
-// eventsCommand shows events or brings them elsewhere.
+// eventsCommand holds the flags of "stockade events", which prints events or forwards them to a sink.
 type eventsCommand struct {
 	targets                                                       []string
 	destination, startCursor, secretsFile, stateFile, metricsAddr string
@@ -98,7 +98,8 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	w := &sink.Worker{Events: c.Events, First: e.startCursor, Log: log}
 	switch {
 	case isWebhook:
-		if _, err := os.Stat(e.secretsFile); err != nil { // later it may be away for a moment, while it is replaced
+		// A missing file is an error only at startup. Later, the file may be missing briefly while it is replaced.
+		if _, err := os.Stat(e.secretsFile); err != nil {
 			return usageErrorf(cmd, "--secrets: %v", err)
 		}
 		w.Sink = &sink.Webhook{URL: e.destination, State: e.stateFile, Secrets: e.secretsFile, Log: log}
@@ -120,8 +121,9 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	return w.Run(cmd.Context())
 }
 
-// reservationOwnershipCheck asks a cluster whether the id of a reservation is one of its own, be it forgotten or not for this token. Only of
-// others it says that the id is wrong.
+// reservationOwnershipCheck returns a function that reports whether the cluster issued a reservation ID. That
+// includes reservations that have been purged, or that the client's token may not read. The cluster returns a field
+// error only for an ID that it did not issue.
 func reservationOwnershipCheck(c *client.Client) func(ctx context.Context, id string) (bool, error) {
 	return func(ctx context.Context, id string) (bool, error) {
 		_, err := c.Reservation(ctx, id)
@@ -132,10 +134,11 @@ func reservationOwnershipCheck(c *client.Client) func(ctx context.Context, id st
 	}
 }
 
-// connect makes a client of the nodes that were named, or else of all.
+// connect creates an API client for the nodes in --target. Without --target, it uses all live nodes.
 func (e *eventsCommand) connect(cmd *cobra.Command, s settings.Values) (c *client.Client, err error) {
 	if len(e.targets) == 0 {
-		if e.targets, err = fetchDataPortAddrs(cmd); err != nil {
+		e.targets, err = fetchDataPortAddrs(cmd)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -153,7 +156,7 @@ func (e *eventsCommand) connect(cmd *cobra.Command, s settings.Values) (c *clien
 	return c, nil
 }
 
-// fetchDataPortAddrs asks the administration API for the nodes that are there.
+// fetchDataPortAddrs returns the data port addresses of all live nodes, which it gets from the admin API.
 func fetchDataPortAddrs(cmd *cobra.Command) (addrs []string, err error) {
 	body, err := callAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
 	var cluster api.Cluster
@@ -168,7 +171,7 @@ func fetchDataPortAddrs(cmd *cobra.Command) (addrs []string, err error) {
 	return addrs, err
 }
 
-// printEvents shows events until the command is stopped.
+// printEvents prints one JSON document per event until the command is stopped.
 func (e *eventsCommand) printEvents(cmd *cobra.Command, c *client.Client) error {
 	encoder := json.NewEncoder(cmd.OutOrStdout())
 	for event, err := range c.Events(cmd.Context(), e.startCursor) {

@@ -41,7 +41,8 @@ argument, it lists all codes.`,
 				}
 				return printDocument(cmd, all, showCodes)
 			}
-			code := strings.TrimPrefix(args[0], "/problems/") // the type field of an answer
+			// The user may have pasted the type field of a problem document.
+			code := strings.TrimPrefix(args[0], "/problems/")
 			explanation, ok := problems.Explain(code)
 			if matches := searchExplanations(all, code); !ok && len(matches) > 1 {
 				return printDocument(cmd, matches, showCodes)
@@ -65,7 +66,8 @@ func unknownCodeError(typed string) error {
 	return fmt.Errorf("unknown error code %q%s", typed, cmp.Or(didYouMean(typed, candidates), `; run "stockade explain" to list all codes`))
 }
 
-// searchExplanations finds the explanations that have all words of what was typed, such as sold-out.
+// searchExplanations returns the explanations that contain every word of typed, such as "sold" and "out" for
+// sold-out. It modifies all in place.
 func searchExplanations(all []api.Explanation, typed string) []api.Explanation {
 	words := func(text string) []string {
 		return strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) })
@@ -73,14 +75,15 @@ func searchExplanations(all []api.Explanation, typed string) []api.Explanation {
 	wanted := words(typed)
 	return slices.DeleteFunc(all, func(e api.Explanation) bool {
 		present := words(e.Code + " " + e.Title + " " + e.What)
-		if len(wanted) == 1 && len(wanted[0]) > 5 && strings.Contains(strings.Join(present, ""), wanted[0]) { // such as soldout
+		// A single long word, such as "soldout", may also match adjacent words.
+		if len(wanted) == 1 && len(wanted[0]) > 5 && strings.Contains(strings.Join(present, ""), wanted[0]) {
 			return false
 		}
 		return len(wanted) == 0 || slices.ContainsFunc(wanted, func(word string) bool { return !slices.Contains(present, word) })
 	})
 }
 
-// formatExplanation writes an explanation as plain text, wrapped to width.
+// formatExplanation formats the explanation of an error code as plain text, wrapped to width.
 func formatExplanation(e api.Explanation, width int) string {
 	var b strings.Builder
 	b.WriteString(wrap("", e.Code+" (HTTP "+strconv.Itoa(e.Status)+"): "+e.Title, width) + "\n")
@@ -92,14 +95,14 @@ func formatExplanation(e api.Explanation, width int) string {
 	return b.String()
 }
 
-// showCodes prints a line for each code.
+// showCodes prints each error code with its title.
 func showCodes(w io.Writer, all []api.Explanation) {
 	for _, e := range all {
 		fmt.Fprintf(w, "%s\t%s\n", e.Code, e.Title)
 	}
 }
 
-// problemCodes lists the codes that can be explained.
+// problemCodes returns all API error codes that have an explanation.
 func problemCodes() []string {
 	var codes []string
 	for _, e := range problems.All() {

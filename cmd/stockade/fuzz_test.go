@@ -19,12 +19,12 @@ import (
 	"stockade/internal/testutil/fuzzing"
 )
 
-// Memory limits for showing an answer. An empty shard is three bytes of input; its struct
-// in a growing list and its row of table cells took 254 bytes for each.
+// These constants limit the bytes that printing a response may allocate, per input byte and in addition. An empty
+// shard is three bytes of input, and its struct and its table row took 254 bytes per input byte.
 const showAllocPerByte, showAllocBase = 512, 256 << 10
 
-// FuzzServerDocument shows arbitrary answers: commands also meet proxies, and other
-// versions.
+// FuzzServerDocument prints arbitrary responses, because commands may also get responses from proxies and other
+// releases.
 func FuzzServerDocument(f *testing.F) {
 	f.Add([]byte(`{"sku":"a","on_hand":5,"as_of":"2026-01-01T00:00:00Z","buckets":[{"shard":1,"available":5}],"pending_shards":[1,2]}`))
 	f.Add([]byte(`{"sku":"a","available":0,"sold_out":true,"shards":[{"shard":0,"applied":7}]}`))
@@ -46,7 +46,7 @@ func FuzzServerDocument(f *testing.F) {
 			var err error
 			fuzzing.InProportion(t, body, showAllocPerByte, showAllocBase, func() { err = show() })
 			if err == nil && out.Len() == 0 {
-				t.Errorf("%s: nothing was shown of %q", name, body)
+				t.Errorf("%s: printed nothing for the response %q, want output or an error", name, body)
 			}
 		}
 		err := admin.ProblemError("502 Bad Gateway", body)
@@ -55,15 +55,15 @@ func FuzzServerDocument(f *testing.F) {
 		flags.Int("max-per-buyer", 0, "")
 		var p *admin.Problem
 		if errors.As(err, &p) && p.Code != "invalid-request" && !strings.HasSuffix(errorTranslator{flags: flags}.formatProblem(p), "(stockade explain "+p.Code+")") {
-			t.Errorf("%q", errorTranslator{flags: flags}.formatProblem(p))
+			t.Errorf("the error message is %q, want it to end with the explain command", errorTranslator{flags: flags}.formatProblem(p))
 		}
 		if !json.Valid(encodeProblem(translatedError{retryKey: "k", err: err})) || !json.Valid(encodeProblem(err)) {
-			t.Errorf("no JSON: %s", encodeProblem(translatedError{retryKey: "k", err: err}))
+			t.Errorf("the problem document is not valid JSON: %s", encodeProblem(translatedError{retryKey: "k", err: err}))
 		}
 	})
 }
 
-// sampleObjectives cover each part of a result that measures are computed from.
+// sampleObjectives has an objective for each part of a result that measures are computed from.
 const sampleObjectives = `objectives:
 - {measure: reserve.accepted.share, at_least: 0.5}
 - {measure: confirm.unknown.p99_ms, at_most: 5}
@@ -73,8 +73,8 @@ const sampleObjectives = `objectives:
 - {measure: driver.limited, at_most: 0}
 `
 
-// FuzzResultFile checks arbitrary benchmark results against objectives. An accepted one
-// must have a verdict for each, in both formats.
+// FuzzResultFile checks arbitrary load test results against objectives. A result that parses must get one verdict
+// per objective, both as text and as JSON.
 func FuzzResultFile(f *testing.F) {
 	f.Add([]byte(`{"format":1,"operations":[{"name":"reserve","outcomes":[{"outcome":"accepted","count":9223372036854775807},{"count":1}]}],"windows":[{"seconds":1e308,"outcomes":{"accepted":-1},"p99_ms":-1e308}]}`))
 	f.Add([]byte(`{"format":2}`))
@@ -98,13 +98,13 @@ func FuzzResultFile(f *testing.F) {
 		var verdicts []report.Verdict
 		if err := json.Unmarshal(document.Bytes(), &verdicts); err != nil || !errors.Is(documentErr, lineErr) ||
 			len(verdicts) != len(objectives.Objectives) || strings.Count(lines.String(), "\n") != len(verdicts) {
-			t.Errorf("%q: %s (%v), %s (%v)", data, lines.String(), lineErr, document.String(), documentErr)
+			t.Errorf("result %q gives the text %s (%v) and the JSON %s (%v), want the same error and one verdict per objective", data, lines.String(), lineErr, document.String(), documentErr)
 		}
 	})
 }
 
-// fixedResponseAPI is an API with a fixed answer, except that the second page of a list is empty and
-// the last. It serves one command at a time.
+// fixedResponseAPI is a fake API that always sends the same response, except that the second page of a list is
+// empty and final. It serves one command at a time.
 type fixedResponseAPI struct {
 	status int
 	body   []byte
@@ -120,18 +120,18 @@ func (a *fixedResponseAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(a.body) // some statuses have no body
 }
 
-// fuzzedCommands are the commands that read an answer.
+// fuzzedCommands lists the command lines that FuzzCommands runs.
 var fuzzedCommands = [][]string{
 	{"sku", "get", "demo"}, {"sku", "list"}, {"sku", "availability", "demo"}, {"sku", "audit", "demo"}, {"sku", "restock", "demo", "1"},
 	{"health"}, {"__complete", "sku", "get", "d"}, {"sku", "buyer", "demo", "ann"},
 }
 
-// Memory limits for a command: the command line with its help, and both ends of a
-// connection, took 220 KiB; then some copies of the answer, and showing it.
+// These constants limit the bytes that a command may allocate. The command tree and both ends of a connection took
+// 220 KiB. The rest is for copies of the response and for printing it.
 const commandAllocPerByte, commandAllocBase = 2 * showAllocPerByte, 1 << 20
 
-// FuzzCommands runs commands against arbitrary answers. A command must fail if its request
-// did, and say why.
+// FuzzCommands runs commands against arbitrary responses. If its request fails, a command must fail and print the
+// reason.
 func FuzzCommands(f *testing.F) {
 	f.Add(byte(0), false, http.StatusOK, []byte(`{"sku":"demo","as_of":"2026-01-01T00:00:00Z"}`))
 	f.Add(byte(1), false, http.StatusOK, []byte(`{"data":[{"sku":"a"},{"sku":"b","available":1}],"next_cursor":"x"}`))
@@ -146,7 +146,7 @@ func FuzzCommands(f *testing.F) {
 	f.Cleanup(server.Close)
 	f.Fuzz(func(t *testing.T, which byte, asJSON bool, status int, body []byte) {
 		if api.status, api.body = status, body; status < 200 || status > 599 {
-			return // no server can answer so
+			return // No server can send this status.
 		}
 		args := append(slices.Clone(fuzzedCommands[int(which)%len(fuzzedCommands)]), "--ops-url", server.URL)
 		if asJSON && args[0] != "__complete" {
@@ -156,10 +156,10 @@ func FuzzCommands(f *testing.F) {
 		var code int
 		fuzzing.InProportion(t, body, commandAllocPerByte, commandAllocBase, func() { code = run(t.Context(), args, &stdout, &stderr) })
 		if args[0] == "__complete" {
-			return // completion is empty without an answer
+			return // Completion offers nothing after an error, and does not fail.
 		}
 		if code == exitUsage || code == exitOK && status/100 != 2 || code == exitError && stderr.Len() == 0 {
-			t.Errorf("%v: answered %d with %q it ends with %d: %s", args, status, body, code, stderr.String())
+			t.Errorf("%v: status %d with body %q gives exit code %d and %q, want success only for 2xx and a reason for a failure", args, status, body, code, stderr.String())
 		}
 	})
 }

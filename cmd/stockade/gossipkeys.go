@@ -46,7 +46,8 @@ The commands identify each key by a short name that does not reveal the key.`,
 		return printGossipKeyNames(cmd, keys)
 	}
 	change := func(use, short string, do func(*gossip.Keys, []byte) error) *cobra.Command {
-		return &cobra.Command{Use: use + " NAME", Short: short, Args: cobra.ExactArgs(1), RunE: func(cmd *cobra.Command, args []string) error {
+		cmd := &cobra.Command{Use: use + " NAME", Short: short, Args: cobra.ExactArgs(1)}
+		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			keys, err := readGossipKeys(*path)
 			if err != nil {
 				return err
@@ -56,7 +57,8 @@ The commands identify each key by a short name that does not reveal the key.`,
 				return fmt.Errorf(`%s has no key named %q: run "stockade cluster keys list" to see the key names`, *path, args[0])
 			}
 			return save(cmd, keys, do(keys, keys.All()[i]))
-		}}
+		}
+		return cmd
 	}
 	cmd.AddCommand(
 		&cobra.Command{Use: "list", Short: "List the key names, starting with the primary key", RunE: func(cmd *cobra.Command, _ []string) error {
@@ -72,7 +74,7 @@ The commands identify each key by a short name that does not reveal the key.`,
 			switch {
 			case err == nil:
 				err = keys.Add(key)
-			case errors.Is(err, fs.ErrNotExist): // the first one
+			case errors.Is(err, fs.ErrNotExist): // This is the first key.
 				keys, err = gossip.NewKeys(key)
 			}
 			return save(cmd, keys, err)
@@ -91,13 +93,14 @@ func readGossipKeys(path string) (*gossip.Keys, error) {
 	return gossip.ReadKeys(path)
 }
 
-// gossipKeyNames are the names of the keys in a file.
+// gossipKeyNames lists the names of the keys in a gossip key file. It is the JSON output of "stockade cluster
+// keys".
 type gossipKeyNames struct {
-	SendsWith string   `json:"sends_with"`
-	Accepts   []string `json:"accepts"`
+	SendsWith string   `json:"sends_with"` // The primary key, which encrypts outgoing gossip.
+	Accepts   []string `json:"accepts"`    // All keys that decrypt incoming gossip, starting with the primary key.
 }
 
-// printGossipKeyNames prints the keys' names.
+// printGossipKeyNames prints the name of each key and marks the primary key. It never prints a key itself.
 func printGossipKeyNames(cmd *cobra.Command, keys *gossip.Keys) error {
 	var names gossipKeyNames
 	for _, key := range keys.All() {

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestGossipKeyErrors has a clear line for each. TestOperations changes keys as one should.
+// TestGossipKeyErrors checks the error messages of "stockade cluster keys". TestOperations in tests/e2e covers a
+// successful rotation.
 func TestGossipKeyErrors(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "keys")
 	r := runCLI(t, "cluster", "keys", "add", "--gossip-key-file", file)

@@ -15,10 +15,10 @@ import (
 	"stockade/internal/sleep"
 )
 
-// healthTimeout is shorter than what callers of health checks usually wait.
+// healthTimeout limits one health request. It is shorter than the usual timeout of a container's health check.
 const healthTimeout = 2 * time.Second
 
-// healthRetryInterval is the time between two questions with --wait.
+// healthRetryInterval is the time between two health checks with --wait.
 const healthRetryInterval = 200 * time.Millisecond
 
 func newHealthCommand() *cobra.Command {
@@ -50,7 +50,8 @@ for a liveness probe that restarts a container.`,
 		if err != nil {
 			return err
 		}
-		client := all.Each()[0] // another one that is ready says nothing of this one
+		// Do not fail over, because another node's health says nothing about this node.
+		client := all.Each()[0]
 		r := admin.Request{Method: http.MethodGet, Path: "/readyz", Query: map[string]string{"strict": "1"}}
 		switch {
 		case live:
@@ -77,6 +78,7 @@ for a liveness probe that restarts a container.`,
 	})
 }
 
+// probeHealth sends one health request and returns the response body.
 func probeHealth(ctx context.Context, client *admin.Client, r admin.Request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()

@@ -17,9 +17,9 @@ import (
 
 // Widths of help text, in columns.
 const (
-	defaultWidth = 80  // if the output is not a terminal
-	minWidth     = 40  // pflag does not wrap to fewer columns
-	maxWidth     = 120 // longer lines are hard to read
+	defaultWidth = 80  // Used if the output is not a terminal.
+	minWidth     = 40  // pflag does not wrap to fewer columns.
+	maxWidth     = 120 // Longer lines are hard to read.
 )
 
 // textWidth returns the width to wrap text to: COLUMNS if it is set, or else the width of the terminal that w writes to.
@@ -66,7 +66,7 @@ func printHelp(cmd *cobra.Command, _ []string) {
 	fmt.Fprint(out, b.String())
 }
 
-// formatCommandList lists the subcommands in a group with their summaries.
+// formatCommandList formats the visible subcommands in a group, each with its summary.
 func formatCommandList(parent *cobra.Command, groupID string, width int) string {
 	var b strings.Builder
 	for _, sub := range parent.Commands() {
@@ -80,7 +80,7 @@ func formatCommandList(parent *cobra.Command, groupID string, width int) string 
 // flagColumn matches a line of pflag's list up to the description.
 var flagColumn = regexp.MustCompile(`^.*  `)
 
-// formatFlagList lists flags with their descriptions.
+// formatFlagList formats flags with their descriptions, wrapped to width.
 func formatFlagList(flags *pflag.FlagSet, width int) string {
 	var b strings.Builder
 	for line := range strings.Lines(flags.FlagUsagesWrapped(width)) {

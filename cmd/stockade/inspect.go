@@ -56,7 +56,7 @@ still changing.`,
 	return cmd
 }
 
-// showInspection prints it for people, a table for each part.
+// showInspection prints the result of "stockade inspect", with one table for each kind of content.
 func showInspection(w io.Writer, x *inspect.Contents) {
 	if x.Node != nil {
 		showInspectedNode(w, x.Node)
@@ -118,7 +118,7 @@ func showInspectedNode(w io.Writer, n *inspect.Node) {
 	}
 }
 
-// showTable prints a table with a row for each of all, if there are any.
+// showTable prints a header line and one row for each item. It prints nothing if there are no items.
 func showTable[T any](w io.Writer, columns string, all []T, row func(*T) string) {
 	if len(all) == 0 {
 		return

@@ -19,8 +19,8 @@ import (
 	"stockade/shard/storage/snapshots"
 )
 
-// TestInspect looks at what a node wrote: while it runs, when it is whole, and with one bit flipped
-// in each of its files. Not a byte may change.
+// TestInspect inspects a data directory while the node runs, after it has stopped, and with one bit flipped in each
+// kind of file. Inspecting must not change any file.
 func TestInspect(t *testing.T) {
 	dir := t.TempDir()
 	r := startCLI(t, clitest.OnFreePorts("dev", "--data-dir", dir, "--nodes", "1", "--shards", "1")...)
@@ -30,7 +30,7 @@ func TestInspect(t *testing.T) {
 	data := filepath.Join(dir, "n1")
 	segment := filepath.Join(data, "journal", "000001.log")
 	if out := runCLI(t, "inspect", data); out.Code != exitOK || !strings.Contains(out.Stdout, "the write-ahead log was not read") {
-		t.Errorf("of a node that runs: %+v", out)
+		t.Errorf("inspecting a running node returned %+v, want success without reading the log", out)
 	}
 	runCLI(t, "inspect", segment).Expect(t, exitError, "while the node is running: stop the node")
 	r.stop(t, exitOK)
@@ -40,7 +40,7 @@ func TestInspect(t *testing.T) {
 	x := runInspect(t, exitOK, data)
 	if x.Node.ID != "n1" || x.Node.Cluster.Members[0] != "n1="+r.addrs.Peer || len(x.Shards) != 1 || x.Shards[0].Last < 3 || x.Shards[0].LastTerm < 2 ||
 		len(x.Segments) != 1 || x.Segments[0].Spare || len(x.Snapshots) == 0 || x.Snapshots[0].Path != snapshot || x.Snapshots[0].Index == 0 {
-		t.Errorf("of a data directory: %+v", x)
+		t.Errorf("inspecting the data directory returned %+v, want node n1 with one shard, one segment and the snapshot", x)
 	}
 	reserves := 0
 	for _, e := range runInspect(t, exitOK, segment, "--entries").Entries {
@@ -50,13 +50,13 @@ func TestInspect(t *testing.T) {
 		t.Errorf("%d reservations are in the log, want 3", reserves)
 	}
 	if x := runInspect(t, exitOK, snapshot, "--skus"); len(x.SKUs) != 1 || x.SKUs[0] != (inspect.SKU{SKU: "demo", Available: 997, Reserved: 3}) {
-		t.Errorf("of a snapshot: %+v", x.SKUs)
+		t.Errorf("the snapshot has the SKUs %+v, want demo with 997 available and 3 reserved", x.SKUs)
 	}
 	out := runCLI(t, "inspect", data)
 	out.Expect(t, exitOK)
 	for _, want := range []string{"node              n1 (", "\nSHARD  TERM  VOTE ", "\nSHARD  SNAPSHOT UP TO ", "\nSEGMENT "} {
 		if !strings.Contains(out.Stdout, want) {
-			t.Errorf("there is no %q: %s", want, out.Stdout)
+			t.Errorf("the output does not contain %q: %s", want, out.Stdout)
 		}
 	}
 	for path, at := range map[string]int{segment: 100, snapshot: 200, filepath.Join(filepath.Dir(snapshot), "meta.json"): 20} {
@@ -67,20 +67,20 @@ func TestInspect(t *testing.T) {
 			}
 			x := runInspect(t, exitError, target)
 			if len(x.Damage) != 1 || !strings.HasPrefix(x.Damage[0], path) || !strings.Contains(x.Damage[0], "To repair the") {
-				t.Errorf("%s is damaged, and %s is told to be: %q", path, target, x.Damage)
+				t.Errorf("%s is corrupt, and inspecting %s reports %q, want one report with that path and advice", path, target, x.Damage)
 			}
 		}
 		flipBit(t, path, at)
 	}
 	for path, content := range readTree(t, dir) {
 		if before[path] != content {
-			t.Errorf("%s has changed", path)
+			t.Errorf("inspecting modified %s", path)
 		}
 	}
 	runCLI(t, "inspect", dir).Expect(t, exitError, "node.json")
 }
 
-// runInspect is what inspect prints as JSON.
+// runInspect runs "stockade inspect --json", checks its exit code and returns the decoded output.
 func runInspect(t *testing.T, code int, args ...string) (x inspect.Contents) {
 	t.Helper()
 	r := runCLI(t, append([]string{"inspect", "--json"}, args...)...)
@@ -90,7 +90,8 @@ func runInspect(t *testing.T, code int, args ...string) (x inspect.Contents) {
 	return x
 }
 
-// takeSnapshot runs the only node of a dev until its only shard has a snapshot, and gives the newest.
+// takeSnapshot runs the node of a single-node, single-shard cluster until the shard has a snapshot. It returns the
+// path of the newest snapshot.
 func takeSnapshot(t *testing.T, data, peer string) string {
 	t.Helper()
 	cfg := shard.DefaultConfig()
@@ -114,7 +115,7 @@ func takeSnapshot(t *testing.T, data, peer string) string {
 	}
 	found, err = snapshots.Find(filepath.Join(data, "shards", "0000"))
 	if err != nil || len(found) == 0 {
-		t.Fatalf("it is gone: %v", err)
+		t.Fatalf("found no snapshot after closing the node: %v", err)
 	}
 	return found[0].State
 }

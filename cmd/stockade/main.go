@@ -1,9 +1,8 @@
-// Command stockade runs nodes and routers of Stockade, and is the command line
-// to manage them.
+// Command stockade runs Stockade nodes and routers, and is the command-line client that manages them.
 //
-// This package has a file for each command, with its flags, its help and what it
-// prints. The work is done in the packages beside it: server runs nodes and
-// routers, dev a whole cluster in one process, and settings reads what users set.
+// This package has one file per command or group of commands, with the flags, the help text and the output. The
+// subpackages do the work. For example, server runs nodes and routers, dev runs a whole cluster in one process,
+// settings loads the configuration, and admin calls the admin API.
 package main
 
 import (
@@ -17,7 +16,7 @@ import (
 	"syscall"
 
 	"github.com/mattn/go-colorable"
-	_ "golang.org/x/crypto/x509roots/fallback" // public authorities, for where the system has none, as in the image
+	_ "golang.org/x/crypto/x509roots/fallback" // Public CAs for systems that have none, such as the container image.
 
 	"stockade/cmd/stockade/server"
 	"stockade/cmd/stockade/settings"
@@ -27,20 +26,20 @@ import (
 // Exit codes.
 const (
 	exitOK          = 0
-	exitError       = 1 // the command failed; standard error has one line that says why
-	exitUsage       = 2 // the command line is invalid
-	exitNeedsRepair = 3 // a node ended, and would end again: somebody has to see to its data directory
+	exitError       = 1 // The command failed. Standard error has one line with the reason.
+	exitUsage       = 2 // The command line is invalid.
+	exitNeedsRepair = 3 // A node exited, and cannot restart until an operator repairs its data.
 )
 
 func main() {
 	os.Exit(withSignals(func(ctx context.Context) int {
-		defer colorable.EnableColorsStdout(nil)() // Windows shows control sequences as text otherwise
+		defer colorable.EnableColorsStdout(nil)() // Without this call, Windows prints escape sequences as text.
 		return run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 	}))
 }
 
-// withSignals runs f with a context that ends at the first SIGINT or SIGTERM,
-// for a graceful stop. A second signal ends the process at once.
+// withSignals runs f with a context that the first SIGINT or SIGTERM cancels, which starts a graceful shutdown. A
+// second signal terminates the process immediately.
 func withSignals(f func(context.Context) int) int {
 	ctx, release := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer release()
@@ -48,9 +47,8 @@ func withSignals(f func(context.Context) int) int {
 	return f(ctx)
 }
 
-// run executes a command line until it is done or ctx ends, and returns the exit
-// code. Errors go to stderr, one line each: as problem documents with --json, as a line of the log if that is JSON, else
-// as text.
+// run executes a command line until it completes or ctx is canceled, and returns the exit code. It writes an error
+// to stderr as a log record if the log format is JSON, as a problem document with --json, and otherwise as text.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	root := newRootCommand()
 	root.SetArgs(args)
@@ -75,7 +73,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case errors.Is(err, errAlreadyReported) || errors.Is(err, server.ErrLogged):
 	case settings.LogsJSON(cmd.Flags()):
 		slog.New(slog.NewJSONHandler(stderr, nil)).Error(err.Error() + advice)
-	case code == exitUsage: // text, because it may be --json that could not be parsed
+	case code == exitUsage: // Always use text, because the --json flag itself may be invalid.
 		fmt.Fprintf(stderr, "stockade: %v%s\n", err, advice)
 	case wantsJSON(cmd):
 		fmt.Fprintf(stderr, "%s\n", encodeProblem(err))
@@ -85,12 +83,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return code
 }
 
-// errAlreadyReported marks an error that the output has already.
+// errAlreadyReported makes a command fail without an error message, because its output already shows the problem.
 var errAlreadyReported = errors.New("reported")
 
-// usageError is an invalid command line.
+// usageError reports an invalid command line. It leads to exit code 2.
 type usageError struct {
-	command string // whose help to suggest
+	command string // The command whose --help the message recommends.
 	reason  string
 }
 

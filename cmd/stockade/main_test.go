@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// runCLI runs the program as main does, with args as they would be typed.
+// runCLI runs a command line in this process, as main does, and returns its exit code and output.
 func runCLI(t *testing.T, args ...string) clitest.Result {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
@@ -49,7 +49,7 @@ func runCLI(t *testing.T, args ...string) clitest.Result {
 	return clitest.Result{Code: code, Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
-// runningCommand is a run of the program that lasts.
+// runningCommand is a long-running command, such as "stockade node", that a test has started in this process.
 type runningCommand struct {
 	addrs  addresses
 	stdout *clitest.SyncBuffer
@@ -58,8 +58,8 @@ type runningCommand struct {
 	code   chan int
 }
 
-// startCLI runs the program in this process and waits until its address file is
-// there. It is stopped at the end of the test if it still runs.
+// startCLI starts a node, router or development cluster in this process, and waits until its address file exists.
+// The test's cleanup stops it.
 func startCLI(t *testing.T, args ...string) *runningCommand {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "addrs.json")
@@ -94,7 +94,7 @@ func (r *runningCommand) stop(t *testing.T, want int) {
 		}
 		r.code <- want
 	case <-time.After(clitest.Timeout):
-		t.Fatalf("it does not stop: %s", r.stderr)
+		t.Fatalf("the command did not stop in time: %s", r.stderr)
 	}
 }
 

@@ -28,9 +28,9 @@ const (
 	metricsEnd   = "<!-- end of metrics -->\n"
 )
 
-// TestMetricsPage holds the page's table of metrics against the registry of a node
-// that runs. With -update it writes the table. It also looks at the series of a cluster where
-// nothing has happened: their names, how many there are, and those of alerts.
+// TestMetricsPage compares the table in docs/metrics.md with the registry of a running node, and rewrites the table
+// with -update. It also checks the series of an idle cluster: their names, their number, and that the alerts find
+// theirs.
 func TestMetricsPage(t *testing.T) {
 	nodes := startMetricsCluster(t, 16)
 	registry := nodes[0].Metrics
@@ -54,13 +54,13 @@ func TestMetricsPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range problems {
-		t.Errorf("%s: %s", p.Metric, p.Text)
+		t.Errorf("the linter rejects the metric %s: %s", p.Metric, p.Text)
 	}
 	checkSeriesCount(t, nodes)
 	checkAlerts(t, nodes)
 }
 
-// startMetricsCluster runs a new cluster of three nodes until the test ends.
+// startMetricsCluster starts a new three-node cluster that runs until the test ends.
 func startMetricsCluster(t *testing.T, shards int) []*server.Service {
 	t.Helper()
 	p := server.New(nodeSettings(t), "test", io.Discard)
@@ -76,7 +76,7 @@ func startMetricsCluster(t *testing.T, shards int) []*server.Service {
 			initial[i] = clusterconfig.Peer{ID: shardrpc.NodeID(id), Addr: nodes[i].Addresses.Peer}
 		}
 		started := make(chan error)
-		for _, n := range nodes { // at the first start they wait for each other
+		for _, n := range nodes { // The nodes of a new cluster wait for each other.
 			go func() { started <- n.StartNode(ctx, initial...) }()
 		}
 		return errors.Join(<-started, <-started, <-started)
@@ -100,7 +100,7 @@ func startMetricsCluster(t *testing.T, shards int) []*server.Service {
 	return nodes
 }
 
-// nodeSettings are the settings of a node with some flags.
+// nodeSettings returns the settings of "stockade node" with the given flags.
 func nodeSettings(t *testing.T, args ...string) settings.Values {
 	t.Helper()
 	flags := newNodeCommand().Flags()
@@ -114,8 +114,7 @@ func nodeSettings(t *testing.T, args ...string) settings.Values {
 	return s
 }
 
-// metricDescriptions are those of all series that a registry may have, with or without
-// a value.
+// metricDescriptions returns the descriptions of all metrics in a registry, including those that have no value yet.
 func metricDescriptions(r *prometheus.Registry) (all []*prometheus.Desc) {
 	found := make(chan *prometheus.Desc)
 	go func() {
@@ -128,7 +127,7 @@ func metricDescriptions(r *prometheus.Registry) (all []*prometheus.Desc) {
 	return all
 }
 
-// metricRow is a row of the table.
+// metricRow is one row of the table in docs/metrics.md.
 type metricRow struct {
 	name, help string
 	labels     []string
@@ -139,19 +138,18 @@ var (
 	constLabelPattern = regexp.MustCompile(`(\w+)="`)
 )
 
-// parseDescription parses the text form of a description, the only one that it
-// has.
+// parseDescription parses the text form of a metric description, because prometheus.Desc has no accessors.
 func parseDescription(t *testing.T, d *prometheus.Desc) (m metricRow) {
 	t.Helper()
 	found := metricDescPattern.FindStringSubmatch(d.String())
 	if found == nil {
-		t.Fatalf("can't read %s", d)
+		t.Fatalf("cannot parse the metric description %s", d)
 	}
 	var errName, errHelp error
 	m.name, errName = strconv.Unquote(found[1])
 	m.help, errHelp = strconv.Unquote(found[2])
 	if errName != nil || errHelp != nil || m.help == "" {
-		t.Fatalf("can't read %s", d)
+		t.Fatalf("cannot parse the name and help text of %s", d)
 	}
 	for _, l := range constLabelPattern.FindAllStringSubmatch(found[3], -1) {
 		m.labels = append(m.labels, l[1])
@@ -162,7 +160,7 @@ func parseDescription(t *testing.T, d *prometheus.Desc) (m metricRow) {
 	return m
 }
 
-// gatherMetricTypes are the types of the series that have a value.
+// gatherMetricTypes returns the type of each metric that has a value, by name.
 func gatherMetricTypes(t *testing.T, r *prometheus.Registry) map[string]string {
 	t.Helper()
 	families, err := r.Gather()
@@ -176,7 +174,8 @@ func gatherMetricTypes(t *testing.T, r *prometheus.Registry) map[string]string {
 	return kinds
 }
 
-// metricType is the type of a metric. Without a value it follows from the name.
+// metricType returns the metric's type from live. For a metric that has no value yet, it infers the type from the
+// name.
 func (m metricRow) metricType(live map[string]string) string {
 	switch kind := live[m.name]; {
 	case kind != "":
@@ -188,11 +187,11 @@ func (m metricRow) metricType(live map[string]string) string {
 	}
 }
 
-// maxSeries is what a node with 16 shards may cost whoever keeps its metrics, on average: it has more the more of them
-// it leads.
+// maxSeries is the most series that a node with 16 shards may export. It applies to the average over all nodes,
+// because a node exports more series for the shards that it leads.
 const maxSeries = 1500
 
-// checkSeriesCount counts the series of nodes that have all of 16 shards.
+// checkSeriesCount checks that the nodes export at most maxSeries series on average.
 func checkSeriesCount(t *testing.T, nodes []*server.Service) {
 	t.Helper()
 	count := make(map[string]int)
@@ -218,6 +217,6 @@ func checkSeriesCount(t *testing.T, nodes []*server.Service) {
 		for _, name := range names[:15] {
 			t.Logf("%5d %s", count[name], name)
 		}
-		t.Errorf("%d series on %d nodes, at most %d on each are wanted", total, len(nodes), maxSeries)
+		t.Errorf("%d series on %d nodes, want at most %d per node", total, len(nodes), maxSeries)
 	}
 }

@@ -57,9 +57,9 @@ func TestNodeUsage(t *testing.T) {
 		Expect(t, exitError, foreign, "thesis.txt", "--data-dir")
 }
 
-// TestRouter sells through routers beside a dev. One was told of a node and the other of a
-// member of the gossip, each with somebody who is not there. With the same key it is one
-// reservation through all.
+// TestRouter reserves through two standalone routers, one started with --initial-cluster and one with --join. Each
+// list includes an unreachable address. The same idempotency key must return the same reservation through every
+// router.
 func TestRouter(t *testing.T) {
 	dev := startCLI(t, clitest.OnFreePorts("dev", "--nodes", "1", "--gossip", "127.0.0.1:0")...).addrs
 	want := apitest.ReserveOne(t, dev.HTTP, "demo", "key").ID
@@ -68,7 +68,7 @@ func TestRouter(t *testing.T) {
 	} {
 		router := startCLI(t, append(discoveryFlags, "router", "--http", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--log-format", "json")...)
 		if got := apitest.ReserveOne(t, router.addrs.HTTP, "demo", "key").ID; got != want {
-			t.Errorf("router %v: reservation %s, not %s", discoveryFlags, got, want)
+			t.Errorf("router %v: got reservation %s, want %s", discoveryFlags, got, want)
 		}
 		router.stop(t, exitOK)
 		if !strings.Contains(router.stderr.String(), `"msg":"stopped"`) {
@@ -77,8 +77,8 @@ func TestRouter(t *testing.T) {
 	}
 }
 
-// TestTokens makes the first token of a cluster. From then on everybody wants one, a router beside it too,
-// and commands have it from a file.
+// TestTokens creates, changes and revokes API tokens. After the first token exists, every port of the node and of a
+// standalone router must require one. The commands read their token from a file.
 func TestTokens(t *testing.T) {
 	dev := startCLI(t, clitest.OnFreePorts("dev", "--nodes", "1")...).addrs
 	router := startCLI(t, "router", "--http", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--initial-cluster", "n1="+dev.Peer).addrs
@@ -99,7 +99,7 @@ func TestTokens(t *testing.T) {
 			}
 			r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(secret))
 			if a, err := apitest.Send(apitest.Client, r); err != nil || a.Status != want {
-				return fmt.Errorf("%d, not %d, %w", a.Status, want, err)
+				return fmt.Errorf("got status %d, want %d: %w", a.Status, want, err)
 			}
 			return nil
 		})
@@ -115,7 +115,7 @@ func TestTokens(t *testing.T) {
 	token("change", "shop", "--sku-prefix", "mug")
 	wantStatus(router.HTTP, shop, http.StatusForbidden)
 	if list := token("list").Stdout; !strings.Contains(list, "shop") || !strings.Contains(list, "mug*") || strings.Contains(list, strings.TrimSpace(shop)) {
-		t.Errorf("the list is %s", list)
+		t.Errorf("token list printed %s, want the token shop with its new prefix and without its secret", list)
 	}
 	renewed := token("change", "shop", "--sku-prefix", "", "--new-secret").Stdout
 	wantStatus(dev.HTTP, renewed, http.StatusOK)

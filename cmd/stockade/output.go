@@ -13,29 +13,31 @@ import (
 	"golang.org/x/term"
 )
 
-// wantsJSON reports whether a command has --json.
+// wantsJSON reports whether the user passed --json.
 func wantsJSON(cmd *cobra.Command) bool {
-	yes, _ := cmd.Flags().GetBool("json") // no error matters: there may be no such flag
+	yes, _ := cmd.Flags().GetBool("json") // The error means that the command has no such flag.
 	return yes
 }
 
-// printDocument prints a document: as JSON with --json, else by show, which separates columns by tabs.
+// printDocument prints document as JSON if the user passed --json. Otherwise, it calls show and aligns the
+// tab-separated columns that show writes.
 func printDocument[T any](cmd *cobra.Command, document T, show func(io.Writer, T)) error {
 	if wantsJSON(cmd) {
 		return json.NewEncoder(cmd.OutOrStdout()).Encode(document)
 	}
 	aligned := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
 	show(aligned, document)
-	return aligned.Flush() // with the first error
+	return aligned.Flush() // Flush returns the first write error.
 }
 
-// isTerminal reports whether somebody watches what is written to a stream, or types what is read from it.
+// isTerminal reports whether an input or output stream is a terminal.
 func isTerminal(stream any) bool {
 	file, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(file.Fd()))
 }
 
-// promptForPhrase asks on w for some words, and reports whether they were typed.
+// promptForPhrase asks the user to type phrase, and reports whether the next line of input matches it. The prompt
+// is written to w.
 func promptForPhrase(cmd *cobra.Command, w io.Writer, phrase string) bool {
 	fmt.Fprintf(w, "\nType %q to continue: ", phrase)
 	line, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')

@@ -14,8 +14,8 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// serveProblem is an API that always answers with the same problem. It records the
-// last key.
+// serveProblem starts a fake API that always responds with p, and returns its URL. The API stores the idempotency
+// key of the last request in key.
 func serveProblem(t *testing.T, p api.Problem, key *string) string {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -28,8 +28,8 @@ func serveProblem(t *testing.T, p api.Problem, key *string) string {
 	return server.URL
 }
 
-// TestUnknownOutcomeErrorContainsRetryKey: if the command generated the key, its error
-// must contain it, since a retry needs it.
+// TestUnknownOutcomeErrorContainsRetryKey checks that the error for an unknown outcome contains the idempotency key
+// if the command generated it, because a retry needs that key.
 func TestUnknownOutcomeErrorContainsRetryKey(t *testing.T) {
 	var sent string
 	url := serveProblem(t, *problems.Describe(&router.UnknownOutcome{}, problems.Origin{Keyed: true}), &sent)
@@ -38,12 +38,12 @@ func TestUnknownOutcomeErrorContainsRetryKey(t *testing.T) {
 	r.Expect(t, exitError, "may be applied twice), until you get a different response.", "(stockade explain outcome-unknown)")
 	printedKey := regexp.MustCompile(`Run the command again with --idempotency-key (\S+) \(`).FindStringSubmatch(r.Stderr)
 	if sent == "" || printedKey == nil || printedKey[1] != sent {
-		t.Errorf("the key was %q, and the error says %s", sent, r.Stderr)
+		t.Errorf("the command sent the key %q and printed %s, want the error to contain that key", sent, r.Stderr)
 	}
 	r = runCLI(t, append(args, "--idempotency-key", "mine")...)
 	r.Expect(t, exitError)
 	if sent != "mine" || strings.Contains(r.Stderr, "--idempotency-key") {
-		t.Errorf("the key was %q, and the error says %s", sent, r.Stderr)
+		t.Errorf("the command sent the key %q and printed %s, want the user's key and no advice about it", sent, r.Stderr)
 	}
 	r = runCLI(t, append(args, "--json")...)
 	r.Expect(t, exitError, `"code":"outcome-unknown"`, `"idempotency_key":"`+sent+`"`)
@@ -91,8 +91,7 @@ func TestPathsBecomeCommands(t *testing.T) {
 	}
 }
 
-// TestRejectionTextIsPrintedOnce: a refusal may have the same text in its detail and its
-// field.
+// TestRejectionTextIsPrintedOnce covers a rejection that has the same text in its detail and in a field error.
 func TestRejectionTextIsPrintedOnce(t *testing.T) {
 	var key string
 	field := "/quantity"
@@ -103,6 +102,6 @@ func TestRejectionTextIsPrintedOnce(t *testing.T) {
 	r := runCLI(t, "sku", "restock", "demo", "5", "--ops-url", url)
 	r.Expect(t, exitError)
 	if want := "stockade: That is too much. (stockade explain some-code)\n"; r.Stderr != want {
-		t.Errorf("it says %q, want %q", r.Stderr, want)
+		t.Errorf("the error is %q, want %q", r.Stderr, want)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"stockade/shard/backup"
 )
 
-// dataLossPhrase is what has to be typed, or given as a flag.
+// dataLossPhrase is what the user must type to accept the data loss, unless --give-up is passed.
 const dataLossPhrase = "give up"
 
 func newRecoverCommand() *cobra.Command {
@@ -57,7 +57,7 @@ command shows the time from which data is missing and asks for confirmation.`,
 	return cmd
 }
 
-// showRecovery says what there is, and what would be given up.
+// showRecovery prints the surviving data of each shard, and which writes a recovery would lose.
 func showRecovery(w io.Writer, r *backup.Recovery) {
 	fmt.Fprintln(w, "SHARD\tREPLICAS\tSOURCE NODE\tLAST ENTRY\tENTRY TIME\tDISCARDED ENTRIES")
 	for i, s := range r.Shards {
@@ -75,17 +75,18 @@ It could sell the same units a second time.
 `, r.Until.Format(time.RFC3339), r.Cluster.ID)
 }
 
-// saveRecovery writes the backup, and checks it as a restore would.
+// saveRecovery writes the recovered data to a backup file, and verifies the file as a restore would.
 func saveRecovery(cmd *cobra.Command, recovery *backup.Recovery, path string) error {
 	reader, writer := io.Pipe()
-	go func() { _ = writer.CloseWithError(recovery.Backup(writer, buildVersion())) }() // until from is closed
+	// Closing the reader ends this goroutine if the save fails early.
+	go func() { _ = writer.CloseWithError(recovery.Backup(writer, buildVersion())) }()
 	err := saveFileAtomically(path, reader, func(file string) error {
 		if err := verifyBackup(cmd, file, path); err != nil {
 			return fmt.Errorf("the data in these directories is inconsistent (add the directories of more nodes, or restore the latest backup): %w", err)
 		}
 		return nil
 	})
-	_ = reader.Close() // it has no errors
+	_ = reader.Close() // Closing a pipe cannot fail.
 	if err != nil {
 		return fmt.Errorf("the backup was not saved: %w", err)
 	}

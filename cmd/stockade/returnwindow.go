@@ -52,7 +52,8 @@ you must pass --yes to shorten the window.`,
 		if err != nil {
 			return "", err
 		}
-		fmt.Fprintf(w, "The return window would change from %s to %s. Up to %s sales would be purged permanently.\n", formatSeconds(planned.WasSeconds), formatSeconds(planned.Seconds), formatThousands(int64(planned.Forgets)))
+		fmt.Fprintf(w, "The return window would change from %s to %s. Up to %s sales would be purged permanently.\n",
+			formatSeconds(planned.WasSeconds), formatSeconds(planned.Seconds), formatThousands(int64(planned.Forgets)))
 		if planned.Seconds >= planned.WasSeconds && planned.Forgets == 0 {
 			return "", nil
 		}
@@ -76,20 +77,22 @@ you must pass --yes to shorten the window.`,
 	return withConfirmation(cmd, preview)
 }
 
-// formatSeconds writes seconds in the largest unit that they are a whole number of: "60m" and "60d" look too much alike.
+// formatSeconds formats a duration in the largest unit that divides it, such as "90 minutes". It spells out the
+// unit because "60m" and "60d" are easy to confuse.
 func formatSeconds(seconds int64) string {
 	if seconds == 0 {
 		return "an unknown duration"
 	}
 	name := "second"
 	for _, next := range []struct {
-		name string
-		of   int64
+		name   string
+		factor int64
 	}{{"minute", 60}, {"hour", 60}, {"day", 24}} {
-		if seconds%next.of != 0 {
+		if seconds%next.factor != 0 {
 			break
 		}
-		name, seconds = next.name, seconds/next.of
+		name = next.name
+		seconds /= next.factor
 	}
 	if seconds != 1 {
 		name += "s"

@@ -32,7 +32,7 @@ Settings are read from these sources, in order of precedence:
 
 Run "stockade config print --origins" to see the source of each setting.`
 
-// completeFiles has the shell offer files. By itself it offers none.
+// completeFiles makes shell completion offer file names. The root command turns that off by default.
 var completeFiles = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
 
 // addSettingFlags gives a command one flag for each setting in a scope.
@@ -52,7 +52,8 @@ func withMakeSynonym(newCreateCommand func() *cobra.Command) []*cobra.Command {
 	return []*cobra.Command{create, same}
 }
 
-// withSettings gives a command the flags of a scope, and run what they and the other sources say.
+// withSettings adds the setting flags of a scope to cmd. When the command runs, it loads the settings from all
+// sources and passes them to run.
 func withSettings(cmd *cobra.Command, s settings.Scope, run func(*cobra.Command, settings.Values) error) *cobra.Command {
 	addSettingFlags(cmd, s)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -65,7 +66,7 @@ func withSettings(cmd *cobra.Command, s settings.Scope, run func(*cobra.Command,
 	return cmd
 }
 
-// newRootCommand builds the whole command line.
+// newRootCommand builds the "stockade" command with all of its subcommands.
 func newRootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "stockade",
@@ -86,7 +87,10 @@ func newRootCommand() *cobra.Command {
 	)
 	root.AddCommand(
 		newDevCommand(), newNodeCommand(), newRouterCommand(),
-		newTopCommand(), newSKUCommand(), newBuyerCommand(), newTokenCommand(), newHealthCommand(), newDoctorCommand(), newInspectCommand(), newSupportCommand(), newClusterCommand(), newCertsCommand(), newBackupCommand(), newRestoreCommand(), newEventsCommand(), newBenchCommand(),
+		newTopCommand(), newSKUCommand(), newBuyerCommand(), newTokenCommand(),
+		newHealthCommand(), newDoctorCommand(), newInspectCommand(), newSupportCommand(),
+		newClusterCommand(), newCertsCommand(), newBackupCommand(), newRestoreCommand(),
+		newEventsCommand(), newBenchCommand(),
 		newConfigCommand(), newExplainCommand(), newVersionCommand(),
 	)
 	root.SetHelpCommandGroupID("help")
@@ -100,28 +104,30 @@ func newRootCommand() *cobra.Command {
 	return root
 }
 
-// validateHelpTopic checks the arguments of "stockade help". For an unknown command, cobra would print the help of its parent.
+// validateHelpTopic checks the arguments of "stockade help". For an unknown command, cobra would print the help of
+// its parent.
 func validateHelpTopic(help *cobra.Command, args []string) error {
-	cmd, rest, _ := help.Root().Find(args) // never fails, because every command has Args
+	cmd, rest, _ := help.Root().Find(args) // Find cannot fail, because every command has Args.
 	if len(rest) > 0 && cmd.HasSubCommands() && cmd.Args(cmd, rest) != nil {
 		return usageErrorf(cmd, "%s", unknownCommandMessage(cmd, rest[0]))
 	}
 	return nil
 }
 
-// installUsageErrors makes every mistake on the command line a usageError, in a command
-// and all below it. By itself cobra returns plain errors, and takes an unknown
-// subcommand for an argument.
+// installUsageErrors makes cmd and all of its subcommands return a usageError for an invalid command line. By
+// default, cobra returns plain errors and treats an unknown subcommand as an argument.
 func installUsageErrors(cmd *cobra.Command) {
 	fail := func(c *cobra.Command, reason string) error {
 		return &usageError{command: c.CommandPath(), reason: reason}
 	}
-	cmd.DisableSuggestions = true // cobra would suggest destructive commands: see unknownCommandMessage
+	cmd.DisableSuggestions = true // cobra would suggest destructive commands. See unknownCommandMessage.
 	validateArgs := cmd.Args
 	isGroup := !cmd.Runnable()
-	cmd.Flags().SetOutput(stderrWriter{cmd}) // by itself cobra prints what pflag says of old flags to standard output
+	// By default, cobra prints pflag's deprecation warnings to standard output.
+	cmd.Flags().SetOutput(stderrWriter{cmd})
 	cmd.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		if args := c.Flags().Args(); isGroup && len(args) > 0 { // the flags are of a command that does not exist
+		// If the subcommand does not exist, report that instead of its unknown flags.
+		if args := c.Flags().Args(); isGroup && len(args) > 0 {
 			return fail(c, unknownCommandMessage(c, args[0]))
 		}
 		return fail(c, flagErrorMessage(c, err))
@@ -147,23 +153,30 @@ func installUsageErrors(cmd *cobra.Command) {
 	}
 }
 
-// stderrWriter is the standard error of a command when it runs.
+// stderrWriter writes to a command's standard error. It looks the stream up at each write, because run sets the
+// stream after the commands are built.
 type stderrWriter struct{ *cobra.Command }
 
 // Write implements io.Writer.
 func (o stderrWriter) Write(p []byte) (int, error) { return o.ErrOrStderr().Write(p) }
 
-// wrongArgsMessage says what a command takes.
+// wrongArgsMessage returns the error message for a wrong number of arguments.
 func wrongArgsMessage(c *cobra.Command, args []string) string {
 	_, expected, _ := strings.Cut(c.Use, " ")
 	return fmt.Sprintf("wrong number of arguments for %q: expected %s, got %s", c.Name(), cmp.Or(expected, "none"), cmp.Or(strings.Join(args, " "), "none"))
 }
 
-// flagTypeDescriptions says what flags of a type take.
-var flagTypeDescriptions = map[string]string{"int": "a whole number", "int64": "a whole number", "float64": "a number", "bool": "true or false", "duration": "a duration such as 30s or 15m"}
+// flagTypeDescriptions maps pflag's type names to descriptions of their valid values, for error messages.
+var flagTypeDescriptions = map[string]string{
+	"int":      "a whole number",
+	"int64":    "a whole number",
+	"float64":  "a number",
+	"bool":     "true or false",
+	"duration": "a duration such as 30s or 15m",
+}
 
-// flagErrorMessage says what is wrong with a flag, and suggests one for an unknown
-// one.
+// flagErrorMessage returns the error message for a flag that cannot be parsed. For an unknown flag, the message
+// suggests a similar one.
 func flagErrorMessage(c *cobra.Command, err error) string {
 	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		f, reason := invalid.GetFlag(), invalid.Unwrap().Error()
@@ -178,7 +191,7 @@ func flagErrorMessage(c *cobra.Command, err error) string {
 	}
 	if n := unknown.GetSpecifiedShortnames(); n != "" && n[0] >= '0' && n[0] <= '9' {
 		return negativeArgumentMessage(c, "-"+n)
-	} else if n != "" { // perhaps a long flag with only one dash
+	} else if n != "" { // This may be a long flag with only one dash.
 		name, _, _ := strings.Cut(n, "=")
 		return err.Error() + suggestFlag(c, name)
 	}
@@ -200,7 +213,7 @@ func negativeArgumentMessage(c *cobra.Command, number string) string {
 	}
 }
 
-// usageErrorf reports a command line that parses but is invalid.
+// usageErrorf returns a usageError for a command line that can be parsed but is invalid.
 func usageErrorf(c *cobra.Command, format string, args ...any) error {
 	return &usageError{command: c.CommandPath(), reason: strings.TrimSpace(fmt.Sprintf(format, args...))}
 }

@@ -91,8 +91,12 @@ nodes automatically.
 	return asServerCommand(cmd, settings.ForRouter, server.RunRouter)
 }
 
-// asServerCommand has a command run a server, which may load its settings again while it runs.
-func asServerCommand(cmd *cobra.Command, s settings.Scope, run func(context.Context, server.Loader, string, io.Writer) error) *cobra.Command {
+// runServerFunc runs a node or a router until ctx is canceled.
+type runServerFunc func(ctx context.Context, load server.Loader, version string, log io.Writer) error
+
+// asServerCommand makes cmd run a node or a router. It passes run a loader instead of loaded settings, so that the
+// server can reload them.
+func asServerCommand(cmd *cobra.Command, s settings.Scope, run runServerFunc) *cobra.Command {
 	addSettingFlags(cmd, s)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		load := func() (settings.Values, error) { return settings.Load(cmd.Flags(), s) }

@@ -28,7 +28,8 @@ has received the change.`,
 stay paused.`,
 	}}
 	for _, cmd := range all {
-		cmd.Args, cmd.RunE = cobra.NoArgs, func(cmd *cobra.Command, _ []string) error {
+		cmd.Args = cobra.NoArgs
+		cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 			return runSalesCommand(cmd)
 		}
 		withAPIFlags(cmd)
@@ -45,7 +46,8 @@ const salesVersionTimeoutMs = "250"
 func runSalesCommand(cmd *cobra.Command) error {
 	stop := cmd.Name() == "stop-sales"
 	version, err := readSalesVersion(cmd)
-	// An overloaded node must not prevent a stop. A silent node must not get one that it could apply at any later time.
+	// An error response from an overloaded node must not prevent a stop. But a node that did not respond must not
+	// get an unconditional stop, which it could apply at any later time.
 	_, responded := errors.AsType[*admin.Problem](err)
 	if err != nil && (!stop || !responded) {
 		return err
@@ -81,7 +83,7 @@ func sendSalesRequest(cmd *cobra.Command, version uint64) error {
 	return fetchAndPrint(cmd, request, showSalesState)
 }
 
-// showSalesState says whether the cluster sells.
+// showSalesState prints whether sales are running or stopped in the whole cluster.
 func showSalesState(w io.Writer, s *api.Sales) {
 	switch {
 	case s.BySKU != nil:

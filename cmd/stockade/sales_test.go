@@ -44,7 +44,7 @@ func TestSalesCommandsAfterConcurrentChange(t *testing.T) {
 	}
 }
 
-// An overloaded node may reject the status request. That must not prevent an emergency stop.
+// TestStopSalesWithoutStatus checks that an emergency stop works even if an overloaded node rejects the status request.
 func TestStopSalesWithoutStatus(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {

@@ -40,15 +40,18 @@ standard error as a one-line problem document.`,
 	}
 	group.AddCommand(
 		newSKUPutCommand(), newSKUSetCommand(), newSKUGetCommand(), newSKUListCommand(), newSKUAvailabilityCommand(),
-		newSKURestockCommand(), newSKUAdjustCommand(), newSKUMoveCommand(), newSKUCountCommand(), newSKUShipCommand(), newSKUPreordersCommand(),
-		markDestructive(newSKUPauseCommand("pause", "Pause sales of a SKU", `Pause sales of a SKU. New reservations are rejected. Open reservations can still
+		newSKURestockCommand(), newSKUAdjustCommand(), newSKUMoveCommand(), newSKUCountCommand(),
+		newSKUShipCommand(), newSKUPreordersCommand(),
+		markDestructive(newSKUPauseCommand("pause", "Pause sales of a SKU",
+			`Pause sales of a SKU. New reservations are rejected. Open reservations can still
 be confirmed, canceled and extended.`)),
 		newSKUPauseCommand("resume", "Resume sales of a paused SKU", `Resume sales of a paused SKU.`),
-		newSKUBuyerCommand(), newSKUAuditCommand(), newSKUHistoryCommand(), newSKUDeleteCommand(), newSKUBulkCommand(), newSKUUndoCommand(),
+		newSKUBuyerCommand(), newSKUAuditCommand(), newSKUHistoryCommand(), newSKUDeleteCommand(),
+		newSKUBulkCommand(), newSKUUndoCommand(),
 		newSKUImportCommand(), newSKUExportCommand(),
 	)
 	for _, cmd := range group.Commands() {
-		if strings.Contains(cmd.Use, " SKU") { // the first argument
+		if strings.Contains(cmd.Use, " SKU") { // The first argument is a SKU.
 			cmd.ValidArgsFunction = completeSKU
 		}
 	}
@@ -85,12 +88,13 @@ transit between shards, and no request is waiting.`,
 	})
 	query := addStrongFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return fetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/availability"), Query: query()}, showAvailability)
+		request := admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/availability"), Query: query()}
+		return fetchAndPrint(cmd, request, showAvailability)
 	}
 	return cmd
 }
 
-// addStrongFlag gives a command --strong, and returns the query of its request by that.
+// addStrongFlag adds --strong to cmd. It returns a function that builds the corresponding query parameters.
 func addStrongFlag(cmd *cobra.Command) func() map[string]string {
 	strong := cmd.Flags().Bool("strong", false, "read from the shard leaders, so that the result includes every acknowledged write")
 	return func() map[string]string {
@@ -113,7 +117,8 @@ func newSKURestockCommand() *cobra.Command {
 	addMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the stock movement happened, in RFC 3339 format (default: now)")
 	addIdempotencyKeyFlag(cmd, &key)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if body.Quantity, err = strconv.ParseInt(args[1], 10, 64); err != nil {
+		body.Quantity, err = strconv.ParseInt(args[1], 10, 64)
+		if err != nil {
 			return usageErrorf(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
 		}
 		return fetchAndPrint(cmd, admin.Request{
@@ -166,7 +171,8 @@ are still unsold return to the source SKU.`,
 	addTimeFlag(cmd, &body.BackAt, "back-at", "when unsold units return to the source SKU, in RFC 3339 format")
 	addIdempotencyKeyFlag(cmd, &key)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if body.Quantity, err = strconv.ParseInt(args[1], 10, 64); err != nil {
+		body.Quantity, err = strconv.ParseInt(args[1], 10, 64)
+		if err != nil {
 			return usageErrorf(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
 		}
 		if body.ToSKU == "" {
@@ -202,27 +208,27 @@ a shortfall. Incoming stock covers the shortfall first.`,
 	cmd.Flags().StringVar(&body.Reason, "reason", "", "`TEXT` to store with the count")
 	addIdempotencyKeyFlag(cmd, &key)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if body.Counted, err = strconv.ParseInt(args[1], 10, 64); err != nil {
+		body.Counted, err = strconv.ParseInt(args[1], 10, 64)
+		if err != nil {
 			return usageErrorf(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
 		}
 		if !cmd.Flags().Changed("booked") && body.CountedAt == 0 {
-			var current api.SKU
-			text, err := callAPI(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], ""), Query: map[string]string{"consistency": "strong"}})
-			if err == nil {
-				err = decodeResponse(text, &current)
-			}
+			current, err := fetchJSON[api.SKU](cmd, admin.Request{
+				Method: http.MethodGet, Path: skuPath(args[0], ""), Query: map[string]string{"consistency": "strong"},
+			})
 			if err != nil {
 				return err
 			}
-			var cluster api.Cluster
-			if text, err = callAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}); err == nil {
-				err = decodeResponse(text, &cluster)
-			}
+			cluster, err := fetchJSON[api.Cluster](cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
 			if err != nil {
 				return err
 			}
-			if body.Booked = current.Booked; cluster.Format >= int(format.Facts) { // by the cluster's clock, and not by this machine's
-				body.Booked, body.CountedAt = 0, current.AsOf
+			if cluster.Format >= int(format.Facts) {
+				// Date the count by the cluster's clock, not by this machine's clock.
+				body.Booked = 0
+				body.CountedAt = current.AsOf
+			} else {
+				body.Booked = current.Booked
 			}
 		}
 		// The time is sent as it was given, because it is part of the fingerprint that identifies a retry.
@@ -305,14 +311,18 @@ and then asks for confirmation.`,
 	return withConfirmation(cmd, previewSKUDeletion)
 }
 
+// previewSKUDeletion is the previewFunc of "stockade sku delete". It shows the SKU's stock and when the SKU was
+// last requested.
 func previewSKUDeletion(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
 	s, err := fetchJSON[api.SKU](cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "")})
 	if err != nil {
 		return "", err
 	}
-	fmt.Fprintf(w, "SKU %s has %s units on hand, of which %s are committed. Its stock and policy will be deleted permanently.\n", strings.TrimSpace(s.SKU+" "+api.NameIn(s.Metadata)), formatThousands(s.OnHand), formatThousands(s.Committed))
+	fmt.Fprintf(w, "SKU %s has %s units on hand, of which %s are committed. Its stock and policy will be deleted permanently.\n",
+		strings.TrimSpace(s.SKU+" "+api.NameIn(s.Metadata)), formatThousands(s.OnHand), formatThousands(s.Committed))
 	query := map[string]string{"since": api.TimeOf(time.Now().AddDate(0, 0, -60)).String(), "step": "60"}
-	if h, err := fetchJSON[api.History](cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/history"), Query: query}); err == nil && len(h.Data) > 0 {
+	h, err := fetchJSON[api.History](cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "/history"), Query: query})
+	if err == nil && len(h.Data) > 0 {
 		fmt.Fprintf(w, "The SKU was last requested about %s.\n", formatTimeAgo(h.Data[len(h.Data)-1].At))
 	} else {
 		fmt.Fprintln(w, "No requests for the SKU are on record.")
@@ -383,10 +393,11 @@ On every shard, IN - OUT must equal UNSOLD + COMMITTED. The columns are:
 	return cmd
 }
 
-// listPageSize is how many SKUs `sku list` requests at once: the API's maximum.
+// listPageSize is the number of items that list commands request per page. It is the API's maximum.
 const listPageSize = 1000
 
-// listTimeout is longer than usual: each SKU of a page is asked of all shards.
+// listTimeout is the timeout for one page of a list. It is longer than the API's default, because the node reads
+// each SKU of the page from all shards.
 const listTimeout = 10 * time.Second
 
 func newSKUListCommand() *cobra.Command {
@@ -405,7 +416,8 @@ shards. With --json, the command streams one line of JSON per SKU.`,
 	return cmd
 }
 
-// printAllPages shows all pages of a list. As JSON each row is printed as soon as it is known.
+// printAllPages fetches and prints every page of a list. With --json, it prints the items of each page as soon as
+// the page arrives.
 func printAllPages[T any](cmd *cobra.Command, path string, query map[string]string, show func(io.Writer, []T)) error {
 	client, err := newAdminClient(cmd)
 	if err != nil {
@@ -432,7 +444,8 @@ func printAllPages[T any](cmd *cobra.Command, path string, query map[string]stri
 				return err
 			}
 		}
-		if more = page.NextCursor != ""; more && page.NextCursor == query["cursor"] {
+		more = page.NextCursor != ""
+		if more && page.NextCursor == query["cursor"] {
 			return fmt.Errorf("the server returned the same page twice (cursor %q); report this as a bug", page.NextCursor)
 		}
 		query["cursor"] = page.NextCursor
@@ -446,13 +459,13 @@ func printAllPages[T any](cmd *cobra.Command, path string, query map[string]stri
 const (
 	// completionTimeout bounds how long the shell waits after Tab.
 	completionTimeout = 500 * time.Millisecond
-	// maxCompletions limits the SKUs offered: nobody reads more at a glance, and
-	// typing another letter narrows them down.
+	// maxCompletions limits how many SKUs the shell offers. A longer list is hard to read, and typing another
+	// letter narrows it down.
 	maxCompletions = 50
 )
 
-// completeSKU completes the first argument with SKUs from the node that the
-// command would call. It offers nothing if that does not answer.
+// completeSKU completes a command's first argument with SKU names from the admin API. It offers nothing if the
+// request fails.
 func completeSKU(cmd *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp

@@ -16,7 +16,8 @@ import (
 	"stockade/router/client"
 )
 
-// addSKUSelectionFlags adds the flags that select SKUs, and returns the query of a request by them.
+// addSKUSelectionFlags adds --prefix, --search and --filter to cmd. It returns a function that builds the
+// corresponding query parameters.
 func addSKUSelectionFlags(cmd *cobra.Command) func() map[string]string {
 	prefix := cmd.Flags().String("prefix", "", "select SKUs that start with `TEXT`")
 	search := cmd.Flags().String("search", "", "select SKUs whose SKU or product name contains all of these `WORDS`, ignoring case")
@@ -56,16 +57,18 @@ confirmation.`,
 	})
 	f, selection := cmd.Flags(), addSKUSelectionFlags(cmd)
 	f.BoolVar(&body.All, "all", false, "select all SKUs")
-	pause, resume := f.Bool("pause", false, "pause sales of the selected SKUs"), f.Bool("resume", false, "resume sales of the selected SKUs")
+	pause := f.Bool("pause", false, "pause sales of the selected SKUs")
+	resume := f.Bool("resume", false, "resume sales of the selected SKUs")
 	f.Int64Var(&body.Delta, "delta", 0, "`UNITS` to add to each SKU; a negative number removes units")
 	addTimeFlag(cmd, &body.SoldBefore, "sold-before", "mark all units sold before this time as shipped; this cannot be undone")
 	f.StringVar(&body.Reference, "reference", "", "`TEXT` that explains the change")
-	dryRun, yes := f.Bool("dry-run", false, "show the selected SKUs without changing anything"), addYesFlag(cmd)
+	dryRun := f.Bool("dry-run", false, "show the selected SKUs without changing anything")
+	yes := addYesFlag(cmd)
 	markFlagsDestructive(markDestructive(cmd), "all", "pause", "sold-before")
 	addIdempotencyKeyFlag(cmd, &key)
 	policy := newPolicyFlags(cmd)
 	for _, perSKUFlag := range []string{"components", "metadata", "if-match"} {
-		_ = f.MarkHidden(perSKUFlag) // it exists
+		_ = f.MarkHidden(perSKUFlag) // The flag exists.
 	}
 	cmd.MarkFlagsMutuallyExclusive("pause", "resume")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -74,13 +77,16 @@ confirmation.`,
 			return err
 		}
 		if len(rules) > 0 {
-			body.Rules, _ = json.Marshal(rules) // each is JSON
+			body.Rules, _ = json.Marshal(rules) // This cannot fail, because each value is valid JSON.
 		}
 		if *pause || *resume {
 			body.Paused = pause
 		}
 		selector := selection()
-		body.Prefix, body.Search, body.Filter, key = selector["prefix"], selector["search"], selector["filter"], cmp.Or(key, client.NewKey())
+		body.Prefix = selector["prefix"]
+		body.Search = selector["search"]
+		body.Filter = selector["filter"]
+		key = cmp.Or(key, client.NewKey())
 		if len(args) > 0 {
 			body.SKUs = args
 		}
@@ -100,9 +106,16 @@ confirmation.`,
 	return cmd
 }
 
-// previewBulkSelection shows the selection, and unless that is all asks whether to go on: with so many SKUs, and no others.
+// previewBulkSelection shows which SKUs a bulk change selects. Unless this is a dry run, it then asks for
+// confirmation and sets body.Expect, so that the change is rejected if the number of selected SKUs changes.
 func previewBulkSelection(cmd *cobra.Command, body *api.BulkRequest, key string, dryRun bool) error {
-	text, err := callAPI(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/bulk", Query: map[string]string{"dry_run": "1"}, Header: map[string]string{"Idempotency-Key": key}, Body: body})
+	text, err := callAPI(cmd, admin.Request{
+		Method: http.MethodPost,
+		Path:   "/v1/bulk",
+		Query:  map[string]string{"dry_run": "1"},
+		Header: map[string]string{"Idempotency-Key": key},
+		Body:   body,
+	})
 	var selected api.BulkResult
 	if err = cmp.Or(err, decodeResponse(text, &selected)); err != nil {
 		return err
@@ -113,7 +126,8 @@ func previewBulkSelection(cmd *cobra.Command, body *api.BulkRequest, key string,
 	if dryRun {
 		return printDocument(cmd, &selected, show)
 	}
-	if show(cmd.ErrOrStderr(), &selected); !promptForPhrase(cmd, cmd.ErrOrStderr(), "yes") {
+	show(cmd.ErrOrStderr(), &selected)
+	if !promptForPhrase(cmd, cmd.ErrOrStderr(), "yes") {
 		return errors.New("canceled: no SKUs were changed")
 	}
 	body.Expect = new(int64(selected.Total))
@@ -148,13 +162,19 @@ It is safe to repeat the command. It skips SKUs that were already reverted.`,
 	return markDestructive(cmd)
 }
 
-// runBulkJob sends a change of many SKUs, and shows how far it is.
+// runBulkJob sends a bulk change or an undo, prints the progress that the node streams back, and prints the result
+// with show. It returns an error if any SKU was rejected.
 func runBulkJob(cmd *cobra.Command, path string, body any, key string, show func(io.Writer, *api.BulkResult)) error {
 	client, err := newAdminClient(cmd)
 	if err != nil {
 		return err
 	}
-	response, err := client.Stream(cmd.Context(), admin.Request{Method: http.MethodPost, Path: path, Header: map[string]string{"Accept": "application/x-ndjson", "Idempotency-Key": key}, Body: body})
+	response, err := client.Stream(cmd.Context(), admin.Request{
+		Method: http.MethodPost,
+		Path:   path,
+		Header: map[string]string{"Accept": "application/x-ndjson", "Idempotency-Key": key},
+		Body:   body,
+	})
 	if err != nil {
 		return translateError(cmd, key, err)
 	}
@@ -190,7 +210,7 @@ func showUndoResult(w io.Writer, r *api.BulkResult) {
 	showBulkResult(w, r)
 }
 
-// showBulkResult prints what became of the SKUs.
+// showBulkResult prints how many SKUs a bulk change modified, and why others were rejected.
 func showBulkResult(w io.Writer, r *api.BulkResult) {
 	if r.Total == 0 {
 		fmt.Fprintln(w, "No SKUs match the selection, so nothing was changed")

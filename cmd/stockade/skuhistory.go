@@ -51,7 +51,8 @@ last ten seconds are lost.`,
 	return cmd
 }
 
-// resolveRelativeTime turns how long ago something was into its time; a time stays one.
+// resolveRelativeTime converts a duration such as "2h" to the timestamp that far in the past. It returns a
+// timestamp or an empty string unchanged.
 func resolveRelativeTime(text string) (string, error) {
 	var duration settings.Span
 	if text == "" {
@@ -63,7 +64,7 @@ func resolveRelativeTime(text string) (string, error) {
 	return api.TimeOf(time.Now().Add(-time.Duration(duration))).String(), nil
 }
 
-// showHistory prints a history for people, in their time.
+// showHistory prints a SKU's sales history with local times.
 func showHistory(w io.Writer, h *api.History) {
 	if len(h.Data) > 0 {
 		showHistoryRows(w, h)
@@ -82,7 +83,8 @@ func showHistoryRows(w io.Writer, h *api.History) {
 		r := &h.Data[i]
 		rejected := int64(0)
 		for code, n := range r.Answers {
-			if codes[code] += n; code != "ok" {
+			codes[code] += n
+			if code != "ok" {
 				rejected += n
 			}
 		}
@@ -92,7 +94,7 @@ func showHistoryRows(w io.Writer, h *api.History) {
 	if h.SoldOutAt != 0 {
 		fmt.Fprintf(w, "\nSold out at %s\n", h.SoldOutAt.Time().Local().Format(time.DateTime))
 	}
-	if len(codes) == 0 { // they are known some seconds later than the units
+	if len(codes) == 0 { // Response counts are recorded a few seconds later than unit counts.
 		return
 	}
 	all := make([]string, 0, len(codes))

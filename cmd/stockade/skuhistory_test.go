@@ -7,11 +7,11 @@ import (
 	"stockade/router/api"
 )
 
-// TestShowHistory: the newest seconds have units, and no answers yet.
+// TestShowHistory checks the output for the newest seconds, which have unit counts but no response counts yet.
 func TestShowHistory(t *testing.T) {
 	var out strings.Builder
 	showHistory(&out, &api.History{Data: []api.HistoryRow{{Held: 1}}})
 	if strings.Contains(out.String(), "Responses") {
-		t.Error(out.String())
+		t.Errorf("showHistory printed %s, want no response counts", out.String())
 	}
 }

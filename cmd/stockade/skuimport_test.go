@@ -16,7 +16,8 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// TestImportInBatches sends more rows than a part has to a node that loses its first answer, and has no leader for one row once.
+// TestImportInBatches imports more rows than fit in one batch. The fake node drops its first response, and reports
+// a shard as unavailable for one row until the third request.
 func TestImportInBatches(t *testing.T) {
 	var file strings.Builder
 	file.WriteString("SKU;Text;Stock\nbad;;2,5\n")
@@ -33,7 +34,7 @@ func TestImportInBatches(t *testing.T) {
 		for lines := bufio.NewScanner(r.Body); lines.Scan(); {
 			var row api.ImportSKU
 			if err := json.Unmarshal(lines.Bytes(), &row); err != nil || strings.Contains(lines.Text(), "long") {
-				t.Errorf("%s: %v", lines.Text(), err)
+				t.Errorf("the node received the row %s (%v), want valid JSON without the unmapped column", lines.Text(), err)
 			}
 			result := api.ImportResult{SKU: row.SKU, Outcome: api.ImportRefused}
 			if units, exists := stock[row.SKU]; exists {
@@ -49,32 +50,33 @@ func TestImportInBatches(t *testing.T) {
 			panic(http.ErrAbortHandler)
 		}
 		for _, result := range results {
-			_ = json.NewEncoder(w).Encode(result) // the command notices
+			_ = json.NewEncoder(w).Encode(result) // The command would report a truncated response.
 		}
 	}))
 	defer node.Close()
 	r := runCLI(t, "sku", "import", path, "--json", "--ops-url", node.URL)
 	var s api.ImportSummary
 	if err := json.Unmarshal([]byte(r.Stdout), &s); err != nil || s.Created != 3 || s.Same != maxBatchRows-2 || s.Refused != 2 || len(stock) != maxBatchRows+2 {
-		t.Errorf("%d created, %d the same, %+v: %v\n%s", s.Created, s.Same, s.Reasons, err, r.Stderr)
+		t.Errorf("got %d created, %d unchanged and the rejections %+v (%v), want 3, 9998 and 2 rejected rows\n%s", s.Created, s.Same, s.Reasons, err, r.Stderr)
 	}
 	if fmt.Sprint(sizes) != "[10000 10000 1 2]" || !strings.Contains(r.Stderr, "10000 of 10002 rows") {
-		t.Errorf("parts of %v rows: %s", sizes, r.Stderr)
+		t.Errorf("got batches of %v rows, want [10000 10000 1 2] and a progress line in: %s", sizes, r.Stderr)
 	}
 }
 
-// TestReplaceParametersWithFlags: what a question proposes can be pasted.
+// TestReplaceParametersWithFlags checks that the flags in an import's advice can be pasted into a shell.
 func TestReplaceParametersWithFlags(t *testing.T) {
 	const want = `It has two: specify --columns 'on_hand=Ann'\''s stock' or --counted-at TIME. Then go on.`
 	if got := replaceParametersWithFlags("It has two: choose with booked=now."); got != "It has two: specify --booked now." {
 		t.Errorf("the wording of an older node becomes %q", got)
 	}
 	if got := replaceParametersWithFlags("It has two: specify columns=on_hand=Ann's stock or counted_at=TIME. Then go on."); got != want {
-		t.Error(got)
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-// Nodes of format 5 reject a row with an export time, so the command must not send one to such a cluster.
+// TestImportExportTimeByFormat checks that the command sends no export time to a cluster of format 5, whose nodes would
+// reject the row.
 func TestImportExportTimeByFormat(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "stock.csv")
 	if err := os.WriteFile(path, []byte("sku,on_hand,booked,exported_at\nmug,7,9,2026-11-27T18:00:00.123Z\n"), 0o600); err != nil {

@@ -14,14 +14,17 @@ import (
 )
 
 var (
-	importChoicePattern = regexp.MustCompile(`specify [a-z_]+=.*?(\. |\.?$)`) // to the end of the sentence
+	// importChoicePattern matches advice such as "specify rows=add or rows=first", up to the end of the sentence.
+	importChoicePattern = regexp.MustCompile(`specify [a-z_]+=.*?(\. |\.?$)`)
 	importFlagReplacer  = strings.NewReplacer("existing=", "--existing ")
 )
 
-// replaceParametersWithFlags turns the parameters of an import that a sentence names into flags.
+// replaceParametersWithFlags rewrites an import message of the API so that it names flags instead of query
+// parameters.
 func replaceParametersWithFlags(text string) string {
-	text = strings.ReplaceAll(text, "choose with ", "specify ") // the wording of older nodes
-	return importFlagReplacer.Replace(importChoicePattern.ReplaceAllStringFunc(replacePathsWithCommands(text), func(choice string) string {
+	text = strings.ReplaceAll(text, "choose with ", "specify ") // Older nodes use this wording.
+	text = replacePathsWithCommands(text)
+	text = importChoicePattern.ReplaceAllStringFunc(text, func(choice string) string {
 		rest := strings.TrimRight(choice, ". ")
 		options := strings.Split(strings.TrimPrefix(rest, "specify "), " or ")
 		for i, option := range options {
@@ -30,12 +33,14 @@ func replaceParametersWithFlags(text string) string {
 			}
 		}
 		return "specify " + strings.Join(options, " or ") + choice[len(rest):]
-	}))
+	})
+	return importFlagReplacer.Replace(text)
 }
 
+// shellSafeWord matches a value that needs no quotes in a shell.
 var shellSafeWord = regexp.MustCompile(`^[\w/.,:=+-]+$`)
 
-// formatFlag is a parameter as it can be pasted into a shell.
+// formatFlag formats an API parameter and its value as a flag that can be pasted into a shell.
 func formatFlag(name, value string) string {
 	if !shellSafeWord.MatchString(value) {
 		value = "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
@@ -43,10 +48,10 @@ func formatFlag(name, value string) string {
 	return "--" + strings.ReplaceAll(name, "_", "-") + " " + value
 }
 
-// formatPolicyPatch says what a merge patch of a policy sets.
+// formatPolicyPatch lists the fields that a JSON merge patch sets in a SKU policy. It omits long values.
 func formatPolicyPatch(patch api.MergePatch) string {
 	var fields map[string]json.RawMessage
-	_ = json.Unmarshal([]byte(patch), &fields) // or there is none
+	_ = json.Unmarshal([]byte(patch), &fields) // An empty patch has no fields.
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		if value := strings.Trim(string(fields[name]), `"`); len(value) <= 60 {
@@ -57,7 +62,7 @@ func formatPolicyPatch(patch api.MergePatch) string {
 	return strings.Join(all, ", ")
 }
 
-// showImportSummary prints what an import did, or would do.
+// showImportSummary prints what an import did or, for a dry run, what it would do.
 func showImportSummary(w io.Writer, s *api.ImportSummary) {
 	if s.DryRun {
 		fmt.Fprintf(w, "Dry run: nothing was changed. The import would have this result:\n")
@@ -102,7 +107,7 @@ func formatOpeningTimes(s *api.ImportSummary) string {
 	return "between " + s.FirstOpening.String() + " and " + s.LastOpening.String()
 }
 
-// showImportSamples prints some new SKUs, and the largest changes.
+// showImportSamples prints a sample of the new SKUs, and the largest changes to existing SKUs.
 func showImportSamples(w io.Writer, s *api.ImportSummary) {
 	if len(s.New) > 0 {
 		fmt.Fprintln(w, "\nNEW SKU\tUNITS\tSAMPLE\tNAME\tPOLICY")
@@ -125,7 +130,8 @@ func showImportSamples(w io.Writer, s *api.ImportSummary) {
 	}
 }
 
-// showFileInterpretation prints how a file is read, as flags: its columns, the questions with what each answer gives, and with all the rest.
+// showFileInterpretation prints how a stock file was interpreted: the column mapping, and the flags that the user
+// must set to resolve ambiguities. If verbose is true, it also prints the options that were already chosen.
 func showFileInterpretation(w io.Writer, r *api.ImportReading, verbose bool) {
 	var mapped, ignored []string
 	for i, c := range r.Columns {

@@ -44,7 +44,7 @@ setting that you omit returns to its default. To change individual settings, use
 	cmd.Flags().BoolVar(&replace, "replace", false, "replace the whole policy of an existing SKU")
 	markFlagsDestructive(cmd, "replace")
 	createOnly := cmd.Flags().Bool("create-only", false, "fail if the SKU exists")
-	_ = cmd.Flags().MarkDeprecated("create-only", "this is the default unless you pass --replace") // it exists
+	_ = cmd.Flags().MarkDeprecated("create-only", "this is the default unless you pass --replace") // The flag exists.
 	policy := newPolicyFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *createOnly && replace {
@@ -55,7 +55,7 @@ setting that you omit returns to its default. To change individual settings, use
 			return err
 		}
 		for field, value := range body {
-			if value == nil { // its default, which PUT gives to what is not there
+			if value == nil { // PUT resets an omitted field to its default.
 				delete(body, field)
 			}
 		}
@@ -69,9 +69,11 @@ setting that you omit returns to its default. To change individual settings, use
 			}
 			header["If-None-Match"] = "*"
 		} else if header["If-Match"] == "" && !cmd.Flags().Changed("on-hand") {
-			header["If-Match"] = "*" // also what is to open later
+			// Without If-Match, the API would not let the new policy drop a future sale_starts_at.
+			header["If-Match"] = "*"
 		}
-		err = fetchAndPrint(cmd, admin.Request{Method: http.MethodPut, Path: skuPath(args[0], ""), Header: header, Body: body}, showSKU)
+		request := admin.Request{Method: http.MethodPut, Path: skuPath(args[0], ""), Header: header, Body: body}
+		err = fetchAndPrint(cmd, request, showSKU)
 		var p *admin.Problem
 		if !replace && errors.As(err, &p) && p.Status == http.StatusPreconditionFailed {
 			return translatedError{err: err, message: policy.alreadyExistsMessage(cmd, args[0])}
@@ -106,12 +108,13 @@ removes that key.`,
 		if len(body) == 0 {
 			return usageErrorf(cmd, "nothing to change: pass at least one policy flag")
 		}
-		return fetchAndPrint(cmd, admin.Request{Method: http.MethodPatch, Path: skuPath(args[0], ""), Header: header, Body: body}, showSKU)
+		request := admin.Request{Method: http.MethodPatch, Path: skuPath(args[0], ""), Header: header, Body: body}
+		return fetchAndPrint(cmd, request, showSKU)
 	}
 	return cmd
 }
 
-// policyFlags are the fields of a SKU's policy as flags, with the API's defaults.
+// policyFlags holds one flag for each field of a SKU policy. The flags have the same defaults as the API.
 type policyFlags struct{ *pflag.FlagSet }
 
 func newPolicyFlags(cmd *cobra.Command) policyFlags {
@@ -136,12 +139,12 @@ func newPolicyFlags(cmd *cobra.Command) policyFlags {
 	f.String("metadata", "", "`JSON` object to store with the SKU")
 	cmd.Flags().AddFlagSet(f)
 	cmd.Flags().Uint64("if-match", 0, "apply the change only if the policy is at this `VERSION`")
-	_ = cmd.RegisterFlagCompletionFunc("late-confirm", cobra.FixedCompletions( // the flag exists: see above
+	_ = cmd.RegisterFlagCompletionFunc("late-confirm", cobra.FixedCompletions( // The flag exists.
 		[]cobra.Completion{string(api.LateConfirmRetake), string(api.LateConfirmReject)}, cobra.ShellCompDirectiveNoFileComp))
 	return policyFlags{f}
 }
 
-// parseComponents reads what a SKU shall consist of.
+// parseComponents converts the value of --components, such as "lamp=1,bulb=2", to the JSON that the API expects.
 func parseComponents(cmd *cobra.Command, text string) (json.RawMessage, error) {
 	var all []api.Component
 	for part := range strings.SplitSeq(text, ",") {
@@ -155,11 +158,11 @@ func parseComponents(cmd *cobra.Command, text string) (json.RawMessage, error) {
 	return json.Marshal(all)
 }
 
-// apiFieldName is the API's name of a flag's field.
+// apiFieldName returns the name of the API field that corresponds to a flag.
 func apiFieldName(flag string) string { return strings.ReplaceAll(flag, "-", "_") }
 
-// buildRequest returns the headers and the fields of the flags that were given; an
-// empty text becomes null.
+// buildRequest returns the body fields and the headers for the policy flags that the user passed. An empty string
+// becomes null.
 func (p policyFlags) buildRequest(cmd *cobra.Command) (body map[string]json.RawMessage, header map[string]string, err error) {
 	body, header = make(map[string]json.RawMessage), make(map[string]string)
 	p.VisitAll(func(f *pflag.Flag) {
@@ -176,7 +179,7 @@ func (p policyFlags) buildRequest(cmd *cobra.Command) (body map[string]json.RawM
 	return body, header, err
 }
 
-// encodeFlagValue is a flag's value as JSON; nil for an empty text.
+// encodeFlagValue encodes the value of a policy flag as JSON. It returns nil for an empty string.
 func encodeFlagValue(cmd *cobra.Command, f *pflag.Flag) (json.RawMessage, error) {
 	text := f.Value.String()
 	switch {
@@ -197,8 +200,8 @@ func encodeFlagValue(cmd *cobra.Command, f *pflag.Flag) (json.RawMessage, error)
 	return json.Marshal(text)
 }
 
-// alreadyExistsMessage says that a SKU exists, and which fields of its policy a replacement
-// would reset.
+// alreadyExistsMessage returns the error message of "stockade sku put" for a SKU that exists. The message lists the
+// policy fields that --replace would reset.
 func (p policyFlags) alreadyExistsMessage(cmd *cobra.Command, sku string) string {
 	var current map[string]json.RawMessage
 	var wouldReset []string

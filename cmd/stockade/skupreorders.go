@@ -35,7 +35,7 @@ prints one line of JSON per order.`,
 		}
 		if len(args) > 0 {
 			if _, err := callAPI(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(args[0], "")}); err != nil {
-				return err // a typing error must not look like an empty list
+				return err // A misspelled SKU must not look like an empty list.
 			}
 			query["sku"] = args[0]
 		}

@@ -10,9 +10,9 @@ import (
 	"stockade/router/api"
 )
 
-// showSKU prints a SKU for people.
+// showSKU prints a SKU's stock levels and policy.
 func showSKU(w io.Writer, sku *api.SKU) {
-	if sku.AsOf == 0 { // the change is done, but reading the SKU back failed
+	if sku.AsOf == 0 { // The change was applied, but reading the SKU back failed.
 		fmt.Fprintf(w, "The change was applied, and SKU %s is at version %d. Its stock levels are temporarily unavailable.\n%s", sku.SKU, sku.Version, formatPropagation(sku.Effect))
 		return
 	}
@@ -48,7 +48,7 @@ func showSKU(w io.Writer, sku *api.SKU) {
 	}
 }
 
-// showStockLevels prints how many units there are.
+// showStockLevels prints a SKU's on-hand stock and its breakdown.
 func showStockLevels(w io.Writer, sku *api.SKU) {
 	fmt.Fprintf(w, "on hand\t%d\n", sku.OnHand)
 	fmt.Fprintf(w, "  available\t%d\n", sku.Available)
@@ -71,7 +71,7 @@ func showStockLevels(w io.Writer, sku *api.SKU) {
 	fmt.Fprintf(w, "book inventory\t%d\n", sku.Booked)
 }
 
-// inTransitNote explains units that are in no bucket.
+// inTransitNote returns the explanation that follows a nonzero number of in-transit units, or "" for zero units.
 func inTransitNote(units int64) string {
 	if units == 0 {
 		return ""
@@ -79,8 +79,8 @@ func inTransitNote(units int64) string {
 	return " (moving between shards; available again shortly)"
 }
 
-// formatPropagation says in a line whether a change has reached all shards; "" without a
-// change.
+// formatPropagation returns a line that says whether a policy change has reached all shards. It returns "" if the
+// response does not describe a change.
 func formatPropagation(e api.Effect) string {
 	switch {
 	case len(e.PendingShards) > 0:
@@ -95,7 +95,7 @@ func formatPropagation(e api.Effect) string {
 func showSKUs(w io.Writer, all []api.SKUSummary) {
 	fmt.Fprintf(w, "SKU\tAVAILABLE\tON HAND\tVERSION\tPAUSED\tOPENS\tENDS\tPER BUYER\tNAME\n")
 	for _, sku := range all {
-		available := "?" // it was deleted a moment ago
+		available := "?" // The SKU was deleted a moment ago.
 		if sku.Available != nil {
 			available = strconv.FormatInt(*sku.Available, 10)
 		}
@@ -108,7 +108,9 @@ func showSKUs(w io.Writer, all []api.SKUSummary) {
 		if sku.MaxPerBuyer != 0 {
 			policy[2] = strconv.FormatInt(sku.MaxPerBuyer, 10)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%t\t%s\t%s\n", sku.SKU, available, sku.OnHand, sku.Version, sku.Paused, strings.Join(policy, "\t"), strings.Join(strings.FieldsFunc(sku.Name, unicode.IsControl), " "))
+		name := strings.Join(strings.FieldsFunc(sku.Name, unicode.IsControl), " ")
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%t\t%s\t%s\n",
+			sku.SKU, available, sku.OnHand, sku.Version, sku.Paused, strings.Join(policy, "\t"), name)
 	}
 }
 
@@ -131,7 +133,7 @@ func showAvailability(w io.Writer, a *api.Availability) {
 	}
 }
 
-// formatSaleStatus says whether a SKU can be bought, and if not, why.
+// formatSaleStatus describes how many units of a SKU are available, or why the SKU cannot be bought.
 func formatSaleStatus(a *api.Availability) string {
 	switch {
 	case a.Status == api.SalePaused:
@@ -150,7 +152,7 @@ func formatSaleStatus(a *api.Availability) string {
 	return fmt.Sprintf("%d available", a.Available)
 }
 
-// formatCount writes a number with a noun in the matching form, such as "1 unit" or "2 units".
+// formatCount formats a number with the singular or plural of a noun, such as "1 unit" or "2 units".
 func formatCount[N int | int64](n N, noun string) string {
 	if n != 1 {
 		noun += "s"
@@ -158,7 +160,7 @@ func formatCount[N int | int64](n N, noun string) string {
 	return fmt.Sprintf("%d %s", n, noun)
 }
 
-// formatLimit writes a limit, for which 0 means none.
+// formatLimit formats a limit for which 0 means "no limit".
 func formatLimit(n int64) string {
 	if n == 0 {
 		return "no limit"
@@ -166,7 +168,7 @@ func formatLimit(n int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
-// formatSaleWindow says when a SKU is for sale.
+// formatSaleWindow describes a SKU's sale window and whether the SKU is paused.
 func formatSaleWindow(sku *api.SKU) string {
 	var words []string
 	if sku.Paused {
@@ -199,7 +201,8 @@ func showReconciliation(w io.Writer, audit *api.Audit) {
 	}
 	fmt.Fprintf(w, "\n%s: %d on hand = %d available + %d reserved + %d committed + %d in transit + %d safety stock", verdict,
 		audit.OnHand, audit.Available, audit.Reserved, audit.Committed, audit.InTransit, audit.SafetyStock)
-	if missing := audit.Available + audit.Reserved + audit.Committed + audit.InTransit + audit.SafetyStock - audit.OnHand; missing > 0 {
+	accountedFor := audit.Available + audit.Reserved + audit.Committed + audit.InTransit + audit.SafetyStock
+	if missing := accountedFor - audit.OnHand; missing > 0 {
 		fmt.Fprintf(w, " - %d backordered or short", missing)
 	}
 	fmt.Fprintln(w)

@@ -53,7 +53,7 @@ This cannot be undone. On a terminal, the command asks for confirmation.`,
 	return cmd
 }
 
-// showActiveShards says who sells now.
+// showActiveShards prints how many shards are active after "stockade cluster split", and how many nodes lead them.
 func showActiveShards(w io.Writer, c *api.Cluster) {
 	leads := make(map[string]int)
 	for _, s := range c.Shards {

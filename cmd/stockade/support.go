@@ -71,15 +71,15 @@ by an admin action.`,
 	})
 }
 
-// supportBundle is the file that is being written.
+// supportBundle collects diagnostic files and writes them to a ZIP archive.
 type supportBundle struct {
 	zip      *zip.Writer
 	client   *http.Client
-	missing  []string
-	writeErr error // of writing
+	missing  []string // One line for each file that could not be collected.
+	writeErr error    // The first error from writing the archive.
 }
 
-// addFile adds a part, or why there is none.
+// addFile adds a file to the bundle. If collectErr is not nil, it records the file as missing instead.
 func (b *supportBundle) addFile(name string, content []byte, collectErr error) {
 	if collectErr != nil {
 		b.missing = append(b.missing, fmt.Sprintf("could not collect %s: %v\n", name, collectErr))
@@ -103,12 +103,13 @@ func (b *supportBundle) get(ctx context.Context, base, path string, query map[st
 	defer cancel()
 	body, err := admin.New(base, b.client).Do(ctx, admin.Request{Method: http.MethodGet, Path: path, Query: query})
 	if p, ok := errors.AsType[*admin.Problem](err); ok && path == "/readyz" {
-		return p.Document, nil // why it is not
+		return p.Document, nil // The problem document explains why the node is not ready.
 	}
 	return body, err
 }
 
-// addNodeFiles adds what each node says that the first URL with an answer names.
+// addNodeFiles adds each node's cluster view, readiness, metrics and goroutine dump to the bundle. It gets the list
+// of nodes from the first of urls that responds.
 func (b *supportBundle) addNodeFiles(ctx context.Context, urls []string) {
 	var c api.Cluster
 	for _, base := range urls {
@@ -119,29 +120,34 @@ func (b *supportBundle) addNodeFiles(ctx context.Context, urls []string) {
 		}
 		scheme, _, _ := strings.Cut(base, "//")
 		for _, n := range c.Nodes {
-			dir, nodeURL := "nodes/"+filepath.Base(n.ID)+"/", scheme+"//"+n.Ops
+			dir := "nodes/" + filepath.Base(n.ID) + "/"
+			nodeURL := scheme + "//" + n.Ops
 			body, err := b.get(ctx, nodeURL, "/v1/cluster", nil)
-			if b.addFile(dir+"cluster.json", body, err); err != nil {
+			b.addFile(dir+"cluster.json", body, err)
+			if err != nil {
 				continue
 			}
 			body, err = b.get(ctx, nodeURL, "/readyz", map[string]string{"verbose": "1"})
 			b.addFile(dir+"ready.json", body, err)
 			body, err = b.get(ctx, nodeURL, "/metrics", nil)
 			b.addFile(dir+"metrics.txt", body, err)
-			body, err = b.get(ctx, nodeURL, "/debug/pprof/goroutine", map[string]string{"debug": "1"}) // without arguments
+			// With debug=1, the dump omits function arguments, which could contain private data.
+			body, err = b.get(ctx, nodeURL, "/debug/pprof/goroutine", map[string]string{"debug": "1"})
 			b.addFile(dir+"goroutines.txt", body, err)
 		}
 		return
 	}
 }
 
-// addMachineFiles adds what only this machine has.
+// addMachineFiles adds this machine's Stockade logs to the bundle. If dataDir is set, it also adds a summary of the
+// data directory and the node's fault report.
 func (b *supportBundle) addMachineFiles(ctx context.Context, dataDir string) {
 	log, err := exec.CommandContext(ctx, "journalctl", "--unit", "stockade*", "--lines", "100000", "--output", "short-iso", "--quiet").Output()
 	if err != nil || len(log) == 0 {
 		err = errors.New("journalctl returned no Stockade logs for this user")
 	}
-	if b.addFile("log.txt", log, err); dataDir == "" {
+	b.addFile("log.txt", log, err)
+	if dataDir == "" {
 		b.addFile("inspect.json", nil, errors.New("--data-dir was not given"))
 		return
 	}

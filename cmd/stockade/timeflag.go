@@ -11,11 +11,12 @@ import (
 	"stockade/router/httpapi/input"
 )
 
-// addTimeFlag adds a flag with a time.
+// addTimeFlag adds a flag that parses a timestamp into at.
 func addTimeFlag(cmd *cobra.Command, at *api.Time, name, usage string) {
 	cmd.Flags().Var(&timeFlag{at}, name, usage)
 }
 
+// timeFlag is a pflag.Value for a timestamp.
 type timeFlag struct{ at *api.Time }
 
 func (f *timeFlag) Type() string { return "TIME" }
@@ -27,7 +28,7 @@ func (f *timeFlag) String() string {
 	return f.at.String()
 }
 
-// Set reads a time as in RFC 3339, or the word now.
+// Set parses an RFC 3339 time, or the word now.
 func (f *timeFlag) Set(text string) error {
 	if text == "now" {
 		*f.at = api.TimeOf(time.Now())
@@ -75,7 +76,7 @@ func (f *movementTimeFlag) String() string {
 	return f.timeFlag.String()
 }
 
-// formatTimeAgo says how long ago something was.
+// formatTimeAgo formats the time since at in whole units, such as "3 hours ago".
 func formatTimeAgo(at api.Time) string {
 	since := max(time.Second, time.Since(at.Time()))
 	for _, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {

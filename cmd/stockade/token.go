@@ -54,7 +54,7 @@ A token with a SKU prefix is valid only for SKUs that start with that prefix.`,
 	return group
 }
 
-// withTokenFlags gives a command flags for what a token is good for.
+// withTokenFlags adds the flags for a token's role, SKU prefix, rate limit and lifetime, and the admin API flags.
 func withTokenFlags(cmd *cobra.Command, want *api.PutTokenRequest) *cobra.Command {
 	cmd.Flags().StringVar((*string)(&want.Role), "role", "", "the token's role: `read|sell|stock|admin`")
 	cmd.Flags().StringVar(&want.SKUPrefix, "sku-prefix", "", "restrict the token to SKUs that start with `TEXT`")
@@ -63,20 +63,22 @@ func withTokenFlags(cmd *cobra.Command, want *api.PutTokenRequest) *cobra.Comman
 	return withAPIFlags(cmd)
 }
 
-// createdToken is a token with what it is made for: to be sent with requests.
+// createdToken is an API token together with its secret, which clients send as the bearer token.
 type createdToken struct {
 	api.Token
 	Secret string `json:"token"`
 }
 
-// putToken sends the token that is wanted, with a new secret if there shall be one, and prints that.
+// putToken creates or updates an API token. If newSecret is true, it generates a secret and prints it. Otherwise,
+// it prints the token's settings.
 func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecret bool, header map[string]string) error {
 	if flag := cmd.Flags().Lookup("valid-for"); flag.Changed {
 		span := time.Duration(*flag.Value.(*settings.Span))
 		if span < 0 {
 			return usageErrorf(cmd, "--valid-for cannot be negative: to invalidate a token now, revoke it")
 		}
-		if want.ExpiresAt = 0; span > 0 {
+		want.ExpiresAt = 0
+		if span > 0 {
 			want.ExpiresAt = api.TimeOf(time.Now().Add(span).Round(time.Second))
 		}
 	}
@@ -86,13 +88,14 @@ func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecr
 		secret, hash = access.NewSecret(name)
 		want.SHA256 = hex.EncodeToString(hash)
 	}
-	body, err := callAPI(cmd, admin.Request{Method: http.MethodPut, Path: tokensPath + "/" + url.PathEscape(name), Header: header, Body: want})
+	path := tokensPath + "/" + url.PathEscape(name)
+	body, err := callAPI(cmd, admin.Request{Method: http.MethodPut, Path: path, Header: header, Body: want})
 	if err != nil {
 		return err
 	}
 	if !newSecret {
 		return printResponse(cmd, body, func(w io.Writer, k *api.Token) {
-			listed, _ := findToken(cmd, name) // which has its last use
+			listed, _ := findToken(cmd, name) // Only the list of tokens includes the last use.
 			showTokens(w, &api.Tokens{Tokens: []api.Token{*cmp.Or(listed, k)}})
 		})
 	}
@@ -106,7 +109,7 @@ func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecr
 	return printDocument(cmd, created, func(w io.Writer, created createdToken) { fmt.Fprintln(w, created.Secret) })
 }
 
-// restrictToOwner closes a file to others, which the shell has made for the output.
+// restrictToOwner makes out accessible only to its owner if out is a regular file, as after a shell redirection.
 func restrictToOwner(out io.Writer) error {
 	f, isFile := out.(*os.File)
 	if !isFile {
@@ -217,7 +220,7 @@ func formatLastUse(k *api.Token) string {
 	return fmt.Sprintf("%s, from %s", formatTimeAgo(k.LastUsedAt), k.LastUsedFrom)
 }
 
-// showTokens prints tokens for people.
+// showTokens prints a table of API tokens.
 func showTokens(w io.Writer, all *api.Tokens) {
 	fmt.Fprintln(w, "NAME\tROLE\tSKUS\tREQUESTS/S\tEXPIRES\tLAST USED")
 	for _, k := range all.Tokens {

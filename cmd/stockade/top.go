@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	topWidth        = 78   // columns, which every terminal has
-	topChartSeconds = 40   // seconds in a chart
-	topMaxSKUs      = 8    // SKUs in the list
-	topMaxEventKiB  = 4096 // KiB at most that the stream sends at once
+	topWidth        = 78   // The width in columns, which fits every terminal.
+	topChartSeconds = 40   // The time span of a chart.
+	topMaxSKUs      = 8    // The maximum length of the list of busy SKUs.
+	topMaxEventKiB  = 4096 // The maximum size of one event of the console stream.
 )
 
 func newTopCommand() *cobra.Command {
@@ -49,14 +49,15 @@ terminal, the command prints the display once and exits.`,
 	})
 }
 
-// topView shows what the console's stream sends.
+// topView draws the display of "stockade top" from the console's event stream.
 type topView struct {
 	out        io.Writer
 	isTerminal bool
-	seconds    []api.Second // the oldest first
+	seconds    []api.Second // Recent per-second statistics, oldest first.
 }
 
-// run shows moments until ctx ends, or one if this is no terminal.
+// run draws each update from the console stream until ctx is canceled. If the output is not a terminal, it returns
+// after the first update.
 func (t *topView) run(ctx context.Context, client *admin.Client, sku string) error {
 	response, err := client.Stream(ctx, admin.Request{Method: http.MethodGet, Path: "/console/stream", Query: map[string]string{"sku": sku}})
 	if err != nil {
@@ -64,8 +65,8 @@ func (t *topView) run(ctx context.Context, client *admin.Client, sku string) err
 	}
 	defer func() { _ = response.Close() }()
 	if t.isTerminal {
-		fmt.Fprint(t.out, "\x1b[?1049h\x1b[?25lLoading …") // another screen, no cursor
-		defer fmt.Fprint(t.out, "\x1b[?25h\x1b[?1049l")    // and back
+		fmt.Fprint(t.out, "\x1b[?1049h\x1b[?25lLoading …") // Switch to the alternate screen and hide the cursor.
+		defer fmt.Fprint(t.out, "\x1b[?25h\x1b[?1049l")    // Restore both.
 	}
 	events := bufio.NewScanner(response)
 	events.Buffer(nil, topMaxEventKiB<<10)
@@ -84,12 +85,13 @@ func (t *topView) run(ctx context.Context, client *admin.Client, sku string) err
 		}
 	}
 	if ctx.Err() != nil {
-		return nil // Ctrl-C
+		return nil // The user pressed Ctrl-C.
 	}
 	return errors.Join(errors.New("the node closed the stream, probably because it is shutting down"), events.Err())
 }
 
-// mergeSeconds adds the seconds of a moment to those that are known.
+// mergeSeconds appends the per-second statistics of an update, replacing those that it overlaps. It keeps the last
+// topChartSeconds seconds.
 func (t *topView) mergeSeconds(m *api.Moment) {
 	if len(m.Seconds) > 0 {
 		for len(t.seconds) > 0 && t.seconds[len(t.seconds)-1].At >= m.Seconds[0].At {
@@ -100,7 +102,7 @@ func (t *topView) mergeSeconds(m *api.Moment) {
 	t.seconds = t.seconds[max(0, len(t.seconds)-topChartSeconds):]
 }
 
-// show prints a moment, on a terminal over the one before.
+// show draws one update. On a terminal, it overwrites the previous one.
 func (t *topView) show(m *api.Moment) {
 	t.mergeSeconds(m)
 	var b strings.Builder
@@ -121,14 +123,14 @@ func (t *topView) show(m *api.Moment) {
 	line("")
 	for _, s := range m.Busy[:min(len(m.Busy), topMaxSKUs)] {
 		if m.SKU != nil && s.SKU == m.SKU.SKU {
-			continue // it has the lines above
+			continue // drawStock has already shown this SKU.
 		}
 		line("%-30.30s %11s available %9.1f units/s requested", s.SKU, formatThousands(s.Available), s.Rate)
 	}
 	fmt.Fprint(t.out, t.escapeSequence("H")+b.String()+t.escapeSequence("J"))
 }
 
-// noSKUMessage says why there is no SKU to show.
+// noSKUMessage explains why an update contains no SKU to show.
 func noSKUMessage(m *api.Moment) string {
 	switch {
 	case m.Uncounted != "":
@@ -139,20 +141,22 @@ func noSKUMessage(m *api.Moment) string {
 	return "No sales at the moment."
 }
 
-// drawReconciliation adds up what is wrong with the SKUs that sell.
+// drawReconciliation draws the total numbers of oversold and stranded units of the busy SKUs.
 func (t *topView) drawReconciliation(line func(string, ...any), busy []api.BusySKU) {
-	oversold, stranded := "–", "–" // nothing is counted
+	oversold, stranded := "–", "–" // There are no figures without busy SKUs.
 	if len(busy) > 0 {
 		var sum api.BusySKU
 		for _, s := range busy {
-			sum.Oversold, sum.Stranded = sum.Oversold+s.Oversold, sum.Stranded+s.Stranded
+			sum.Oversold += s.Oversold
+			sum.Stranded += s.Stranded
 		}
 		oversold, stranded = formatThousands(sum.Oversold), formatThousands(sum.Stranded)
 	}
 	line("Reconciliation      oversold %s   stranded %s", t.bold(oversold), t.bold(stranded))
 }
 
-// drawStock shows the SKU that is watched: sold, held and left have the colors of the console.
+// drawStock draws the stock of the watched SKU as a bar. Committed, reserved and available units have the same
+// colors as in the console.
 func (t *topView) drawStock(line func(string, ...any), m *api.Moment) {
 	s := m.SKU
 	line("%s  %s", t.bold(s.SKU), m.State)
@@ -160,7 +164,9 @@ func (t *topView) drawStock(line func(string, ...any), m *api.Moment) {
 		units       int64
 		color, fill string
 	}{{s.Committed, "32m", "█"}, {s.Reserved, "33m", "▓"}, {s.Available + s.InTransit, "34m", "░"}}
-	bar, at, sum := "", 0, int64(0)
+	var bar string
+	var at int    // The column at which the next part starts.
+	var sum int64 // The units of the parts so far.
 	for _, p := range parts {
 		sum += p.units
 		end := 0
@@ -171,16 +177,19 @@ func (t *topView) drawStock(line func(string, ...any), m *api.Moment) {
 		at = end
 	}
 	line("%s", bar)
-	line("%s available of %s on hand   %s reserved   %s committed", t.bold(formatThousands(s.Available)), formatThousands(s.OnHand), formatThousands(s.Reserved), formatThousands(s.Committed))
+	line("%s available of %s on hand   %s reserved   %s committed",
+		t.bold(formatThousands(s.Available)), formatThousands(s.OnHand),
+		formatThousands(s.Reserved), formatThousands(s.Committed))
 	line("")
 }
 
-// drawRequests shows how much is asked for, and how fast it is answered.
+// drawRequests draws charts of the request rate and the p99 latency.
 func (t *topView) drawRequests(line func(string, ...any)) {
 	var rates, latencies []float64
 	for i := range t.seconds {
 		s := &t.seconds[i]
-		rates, latencies = append(rates, float64(s.Reserved+s.SoldOut+s.Refused+s.Failed)), append(latencies, s.P99)
+		rates = append(rates, float64(s.Reserved+s.SoldOut+s.Refused+s.Failed))
+		latencies = append(latencies, s.P99)
 	}
 	if len(rates) == 0 {
 		return
@@ -191,7 +200,7 @@ func (t *topView) drawRequests(line func(string, ...any)) {
 		return
 	}
 	line("Requests, all SKUs  %s %s/s", formatSparkline(rates), t.bold(formatThousands(int64(rates[last]))))
-	latency := "–" // nothing was asked
+	latency := "–" // The last second may have had no requests.
 	if latencies[last] > 0 {
 		precision := 100 * time.Microsecond
 		if latencies[last] >= 1000 {
@@ -204,7 +213,7 @@ func (t *topView) drawRequests(line func(string, ...any)) {
 
 func (t *topView) bold(s string) string { return t.escapeSequence("1m") + s + t.escapeSequence("0m") }
 
-// escapeSequence is a control sequence for a terminal; "" if there is none.
+// escapeSequence returns an ANSI control sequence, or "" if the output is not a terminal.
 func (t *topView) escapeSequence(sequence string) string {
 	if !t.isTerminal {
 		return ""
@@ -212,7 +221,8 @@ func (t *topView) escapeSequence(sequence string) string {
 	return "\x1b[" + sequence
 }
 
-// formatSparkline draws values as high as they are, the last topChartSeconds of them.
+// formatSparkline draws values as block characters, scaled to the largest value and right-aligned in
+// topChartSeconds columns.
 func formatSparkline(values []float64) string {
 	const blocks = "▁▂▃▄▅▆▇█"
 	highest := 0.0
@@ -231,7 +241,7 @@ func formatSparkline(values []float64) string {
 	return text
 }
 
-// formatThousands writes a number with commas.
+// formatThousands formats a number with commas as thousands separators.
 func formatThousands(n int64) string {
 	text := fmt.Sprint(n)
 	for at := len(text) - 3; at > 0 && text[at-1] != '-'; at -= 3 {

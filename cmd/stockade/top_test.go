@@ -12,7 +12,7 @@ import (
 	"stockade/router/api"
 )
 
-// TestTop prints one moment, as it does when the output is no terminal.
+// TestTop checks the single update that "stockade top" prints when the output is not a terminal.
 func TestTop(t *testing.T) {
 	m := api.Moment{
 		SKU: &api.SKU{SKU: "shoes", Sums: api.Sums{OnHand: 4000, Available: 1000, Reserved: 1000, Committed: 2000}}, State: "Sold out in about 40 s",
@@ -50,9 +50,9 @@ func TestTop(t *testing.T) {
 		}
 	}
 	if strings.Contains(out.String(), "\x1b") {
-		t.Errorf("codes for a terminal: %q", out.String())
+		t.Errorf("the output %q contains escape sequences, want none without a terminal", out.String())
 	}
 	if err := (&topView{out: &out}).run(t.Context(), admin.New(node.URL, node.Client()), "other"); err == nil {
-		t.Error("a node that has no console")
+		t.Error("run succeeded although the stream returned 404, want an error")
 	}
 }

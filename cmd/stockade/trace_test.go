@@ -20,22 +20,22 @@ import (
 	"stockade/router/api"
 )
 
-// receivedSpan is a span as a receiver got it.
+// receivedSpan is a span that the test's OTLP receiver got.
 type receivedSpan struct {
 	*tracepb.Span
-	node string // that sent it
+	node string // The node that exported the span.
 }
 
-// TestReservationTrace reserves all units for a buyer whose home must pull them from the anchor, at a node
-// that leads no shard: once without and once with the sampled bit. A receiver must get all steps of the
-// second from the nodes that took them, and nothing of the first.
+// TestReservationTrace sends two reservations to a node that leads no shard, one without and one with the sampled
+// flag. Each takes so many units that the home shard must pull them from the anchor shard. The receiver must get
+// every span of the sampled request from the node that did the work, and no span of the other request.
 func TestReservationTrace(t *testing.T) {
 	got := make(chan receivedSpan, 1000)
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var data tracepb.TracesData
 		body, err := io.ReadAll(r.Body)
 		if err != nil || proto.Unmarshal(body, &data) != nil || r.URL.Path != "/v1/traces" {
-			t.Errorf("%s got %d bytes that are no spans: %v", r.URL, len(body), err)
+			t.Errorf("%s got %d bytes, want OTLP spans at /v1/traces: %v", r.URL, len(body), err)
 		}
 		for _, resource := range data.ResourceSpans {
 			for _, s := range resource.ScopeSpans[0].Spans {
@@ -47,7 +47,7 @@ func TestReservationTrace(t *testing.T) {
 	dev := startCLI(t, clitest.OnFreePorts("dev", "--in-use", "2", "--otlp", receiver.URL, "--seed", "a=100,b=100")...)
 	router := findNonLeaderNode(t, dev.addrs.Ops)
 
-	// He is the first whose unit is not held at the anchor.
+	// Find a buyer whose home shard is not the anchor shard of SKU b.
 	var b api.SKU
 	buyer := 0
 	for !slices.ContainsFunc(b.Buckets, func(at api.Bucket) bool { return at.Reserved > 0 && at.Shard != int(allocator.Anchor("b", 2)) }) {
@@ -60,13 +60,13 @@ func TestReservationTrace(t *testing.T) {
 	for sku, parent := range map[string]string{"a": "00-0af7651916cd43dd8448eb211c80319c-" + sender + "-00", "b": "00-" + trace + "-" + sender + "-01"} {
 		body := fmt.Sprintf(`{"sku":%q,"quantity":%d,"buyer_id":"%d"}`, sku, 100-buyer, buyer)
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+router.HTTP+"/v1/reservations", strings.NewReader(body))
-		r.RequestURI = "" // it is a client's
+		r.RequestURI = "" // A client request must not set this field.
 		r.Header = http.Header{"Content-Type": {"application/json"}, "Traceparent": {parent}}
 		if a, err := apitest.Send(apitest.Client, r); err != nil || a.Status != http.StatusCreated {
-			t.Fatalf("reserve %s: %v, %d %s", sku, err, a.Status, a.Body)
+			t.Fatalf("reserving %s returned error %v, status %d and body %s, want status 201", sku, err, a.Status, a.Body)
 		}
 	}
-	dev.stop(t, exitOK) // sends what has ended
+	dev.stop(t, exitOK) // Stopping flushes the finished spans.
 
 	close(got)
 	spans := make(map[string]receivedSpan)
@@ -82,9 +82,9 @@ func TestReservationTrace(t *testing.T) {
 		parent, ok := spans[string(s.ParentSpanId)]
 		switch {
 		case !ok && (hex.EncodeToString(s.ParentSpanId) != sender || s.node != router.ID):
-			t.Errorf("the trace begins at %s with %v", s.node, s)
+			t.Errorf("the root span is from node %s, want it from the receiving node with the client's parent: %v", s.node, s)
 		case ok && parent.Name == "propose" && s.node != parent.Attributes[0].Value.GetStringValue():
-			t.Errorf("%s is told by %s, but was proposed to %v", s.Name, s.node, parent.Attributes)
+			t.Errorf("span %s is from node %s, want the node that received the proposal: %v", s.Name, s.node, parent.Attributes)
 		}
 	}
 	want := []string{
@@ -99,7 +99,7 @@ func TestReservationTrace(t *testing.T) {
 	}
 }
 
-// spanPath names a span after all that it is a step of.
+// spanPath returns the names of a span's ancestors and of the span itself, joined by slashes.
 func spanPath(spans map[string]receivedSpan, s receivedSpan) string {
 	if parent, ok := spans[string(s.ParentSpanId)]; ok {
 		return spanPath(spans, parent) + "/" + s.Name
@@ -107,7 +107,7 @@ func spanPath(spans map[string]receivedSpan, s receivedSpan) string {
 	return s.Name
 }
 
-// findNonLeaderNode finds a node that leads no shard: dev has more nodes than shards.
+// findNonLeaderNode returns a node that leads no shard. A development cluster has more nodes than shards.
 func findNonLeaderNode(t *testing.T, ops string) api.Node {
 	t.Helper()
 	var cluster api.Cluster

@@ -28,13 +28,13 @@ func markDestructive(cmd *cobra.Command) *cobra.Command {
 // It ignores names that the command has no flag for.
 func markFlagsDestructive(cmd *cobra.Command, names ...string) {
 	for _, name := range names {
-		_ = cmd.Flags().SetAnnotation(name, destructiveAnnotation, []string{"true"}) // fails only for a missing flag
+		_ = cmd.Flags().SetAnnotation(name, destructiveAnnotation, []string{"true"}) // This fails only for a missing flag.
 	}
 }
 
 // suggestionCandidate is a command or flag that a misspelled word may refer to.
 type suggestionCandidate struct {
-	display     string // the name as a message shows it
+	display     string // The name as it appears in a message.
 	destructive bool
 }
 

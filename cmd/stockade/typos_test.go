@@ -137,7 +137,7 @@ func TestDestructiveCommandsAreMarked(t *testing.T) {
 func TestExplainSuggestsOnlyCloseCodes(t *testing.T) {
 	r := runCLI(t, "explain", "xyzzy")
 	if r.Expect(t, exitError, "stockade explain"); strings.Contains(r.Stderr, "did you mean") {
-		t.Error(r.Stderr)
+		t.Errorf("explain xyzzy printed %q, want no suggestion", r.Stderr)
 	}
 }
 

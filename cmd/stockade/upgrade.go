@@ -62,7 +62,7 @@ On a terminal, the command shows what will change and asks for confirmation.`,
 	return cmd
 }
 
-// showFormatVersion says what the nodes write now.
+// showFormatVersion prints the format version that the cluster uses.
 func showFormatVersion(w io.Writer, c *api.Cluster) {
 	fmt.Fprintf(w, "The cluster uses format version %d, the newest that its nodes support\n", c.Format)
 }

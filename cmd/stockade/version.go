@@ -12,21 +12,31 @@ import (
 	"stockade/raftfsm/format"
 )
 
-// version and commit are set by a release; other builds have what the go command records of the repository.
+// version and commit are set with linker flags in a release build. Other builds use the version control information
+// that the go command embeds.
 var version, commit string
 
-// versionInfo is what a program says of itself.
+// versionInfo describes this build of the program. It is the output of "stockade version --json".
 type versionInfo struct {
-	Version string         `json:"version"` // as nodes tell it in /v1/cluster: the release and the commit, such as 0.1.0+37099e1c2abd
-	Commit  string         `json:"commit,omitempty"`
-	Oldest  format.Version `json:"oldest_format"` // of the clusters that it can be part of
-	Newest  format.Version `json:"newest_format"`
-	Go      string         `json:"go"`
-	System  string         `json:"system"`
+	// Version is the release and the commit, such as 0.1.0+37099e1c2abd. Nodes report it in /v1/cluster.
+	Version string `json:"version"`
+	Commit  string `json:"commit,omitempty"`
+	// OldestFormat and NewestFormat are the range of cluster format versions that this build supports.
+	Oldest format.Version `json:"oldest_format"`
+	Newest format.Version `json:"newest_format"`
+	Go     string         `json:"go"`
+	System string         `json:"system"`
 }
 
 func readVersionInfo() versionInfo {
-	v := versionInfo{Version: version, Commit: commit, Oldest: format.First, Newest: format.Newest, Go: runtime.Version(), System: runtime.GOOS + "/" + runtime.GOARCH}
+	v := versionInfo{
+		Version: version,
+		Commit:  commit,
+		Oldest:  format.First,
+		Newest:  format.Newest,
+		Go:      runtime.Version(),
+		System:  runtime.GOOS + "/" + runtime.GOARCH,
+	}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		info = new(debug.BuildInfo)

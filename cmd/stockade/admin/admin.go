@@ -1,4 +1,4 @@
-// Package admin calls the administration API of a running node, for commands.
+// Package admin is the client that CLI commands use to call the admin API of a running node or router.
 package admin
 
 import (
@@ -24,27 +24,29 @@ import (
 )
 
 const (
-	// requestTimeout is longer than the longest deadline that the API takes, so that
-	// the server's answer comes first.
+	// requestTimeout is longer than the longest deadline that the API accepts, so that the server's response
+	// arrives before the client gives up.
 	requestTimeout = 35 * time.Second
-	// dialTimeout leaves time for other ports when a machine is gone.
+	// dialTimeout is short enough to leave time for the other URLs when a machine is down.
 	dialTimeout = 5 * time.Second
-	// maxResponseBytes limits an answer; the largest is a page of 1,000 SKUs with a
-	// few hundred bytes each.
+	// maxResponseBytes limits the size of a response. The largest response is a page of 1,000 SKUs with a few
+	// hundred bytes each.
 	maxResponseBytes = 16 << 20
 )
 
-// Client talks to the administration API. Each request goes to the first of some ports that takes it.
+// Client calls the admin API. It has one or more base URLs, and sends each request to the first one that is
+// reachable.
 type Client struct {
 	baseURLs []string
 	http     *http.Client
 }
 
+// New returns a client for the admin API at one base URL.
 func New(base string, client *http.Client) *Client {
 	return &Client{baseURLs: []string{strings.TrimRight(base, "/")}, http: client}
 }
 
-// ClientOf makes a client by the settings of a command.
+// NewFromSettings returns a client that uses the URLs, certificates and token in a command's settings.
 func ClientOf(s settings.Values) (*Client, error) {
 	client, err := HTTPClientOf(s)
 	all := &Client{http: client}
@@ -54,7 +56,7 @@ func ClientOf(s settings.Values) (*Client, error) {
 	return all, err
 }
 
-// Each returns a client for each of the ports.
+// PerURL returns a separate client for each base URL. These clients do not fail over.
 func (c *Client) Each() []*Client {
 	each := make([]*Client, len(c.baseURLs))
 	for i, base := range c.baseURLs {
@@ -63,11 +65,11 @@ func (c *Client) Each() []*Client {
 	return each
 }
 
-// String names the ports.
+// String returns the client's base URLs, separated by commas.
 func (c *Client) String() string { return strings.Join(c.baseURLs, ", ") }
 
-// HTTPClientOf makes a client for requests without a deadline of their own, by the settings of a command. They
-// have its token.
+// NewHTTPClient returns an HTTP client that uses the certificates and the token in a command's settings. The client
+// has no overall timeout, so callers must set their own deadlines.
 func HTTPClientOf(s settings.Values) (*http.Client, error) {
 	t, err := s.ClientTLS()
 	if err != nil {
@@ -83,7 +85,8 @@ func HTTPClientOf(s settings.Values) (*http.Client, error) {
 	return &http.Client{Transport: &bearerTransport{transport, "Bearer " + token}, CheckRedirect: rejectMethodChange}, nil
 }
 
-// rejectMethodChange follows no redirect that turns a change into a GET, whose answer would count for it.
+// rejectMethodChange is a CheckRedirect function that rejects a redirect that changes the request method. If a
+// write became a GET, the response to that GET would look like a successful write.
 func rejectMethodChange(next *http.Request, via []*http.Request) error {
 	if next.Method != via[0].Method {
 		return fmt.Errorf("the server redirects to %s, which would turn this write into a GET: use that address in --ops-url", next.URL.Host)
@@ -91,7 +94,7 @@ func rejectMethodChange(next *http.Request, via []*http.Request) error {
 	return nil
 }
 
-// bearerTransport adds the header Authorization to requests.
+// bearerTransport is an http.RoundTripper that adds the Authorization header to each request.
 type bearerTransport struct {
 	http.RoundTripper
 	authorization string
@@ -104,17 +107,17 @@ func (b *bearerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return b.RoundTripper.RoundTrip(r)
 }
 
-// Request is one call. A body is sent as JSON or, if it is an io.Reader, as it comes.
+// Request describes one call to the admin API.
 type Request struct {
 	Method string
 	Path   string
-	Query  map[string]string // what is empty is left out, of headers too
-	Header map[string]string
-	Body   any // nil: none
+	Query  map[string]string // Parameters with empty values are omitted.
+	Header map[string]string // Headers with empty values are omitted.
+	Body   any               // An io.Reader is streamed. Any other non-nil value is sent as JSON.
 }
 
-// Do sends a request and returns the answer's body, or a *problem as the error. It may take as long as a
-// body that comes from an io.Reader.
+// Do sends a request and returns the response body. If the API responds with a problem document, the error is a
+// *Problem. Do applies requestTimeout unless the request body is an io.Reader, whose upload may take any time.
 func (c *Client) Do(ctx context.Context, r Request) ([]byte, error) {
 	if _, isUpload := r.Body.(io.Reader); !isUpload {
 		var cancel context.CancelFunc
@@ -136,24 +139,24 @@ func (c *Client) Do(ctx context.Context, r Request) ([]byte, error) {
 	return body, checkDocument(r.Path, body)
 }
 
-// Stream sends a request and returns its answer while that comes, however long it takes. The caller
-// closes it.
+// Stream sends a request and returns the response body as a stream, without a timeout. The caller must close the
+// stream.
 func (c *Client) Stream(ctx context.Context, r Request) (io.ReadCloser, error) {
-	var dialErrs error // ports that can't be reached
+	var dialErrs error // The errors of the URLs that were unreachable.
 	for _, base := range c.orderByResponsiveness(ctx) {
 		response, err := c.send(ctx, base, r)
 		if !Unreached(err) {
 			return response, err
 		}
 		if dialErrs != nil {
-			err = fmt.Errorf("%w; %w", dialErrs, err) // in one line
+			err = fmt.Errorf("%w; %w", dialErrs, err) // errors.Join would produce several lines.
 		}
 		dialErrs = err
 	}
 	return nil, dialErrs
 }
 
-// send sends a request to one port. A *net.OpError of a dial says that it was not sent.
+// send sends a request to one base URL. If IsDialError is true for the returned error, the request was not sent.
 func (c *Client) send(ctx context.Context, base string, r Request) (io.ReadCloser, error) {
 	var connected atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
@@ -162,7 +165,8 @@ func (c *Client) send(ctx context.Context, base string, r Request) (io.ReadClose
 		return nil, fmt.Errorf("cannot create the request: %w", err)
 	}
 	response, err := c.http.Do(req)
-	if Unreached(err) && connected.Load() { // net/http dials again if a reused connection breaks after it sent the request.
+	// net/http dials again if a reused connection breaks. In that case, the request may already have been sent.
+	if Unreached(err) && connected.Load() {
 		return nil, fmt.Errorf("the outcome is unknown, because the connection to the admin API at %s broke", base)
 	}
 	if err != nil {
@@ -179,7 +183,8 @@ func (c *Client) send(ctx context.Context, base string, r Request) (io.ReadClose
 	return nil, cmp.Or(err, ProblemError(response.Status, body))
 }
 
-// WrongSetting says which setting keeps a request from reaching a port; "": none is known to.
+// TLSAdvice returns advice for an error that expired certificates or wrong TLS settings caused. It returns "" for
+// other errors.
 func WrongSetting(err error) string {
 	if certs.Ended(err) {
 		return certs.ErrEnded.Error()
@@ -224,12 +229,13 @@ func newRequest(ctx context.Context, base string, r Request) (*http.Request, err
 	return req, nil
 }
 
-// Problem is an error answer of the API.
+// Problem is an error response of the API.
 type Problem struct {
 	api.Problem
-	Document []byte // as it was received
+	Document []byte // The response body as it was received.
 }
 
+// ParseErrorResponse converts an error response to an error. It returns a *Problem if body is a problem document.
 func ProblemError(status string, body []byte) error {
 	p := &Problem{Document: body}
 	if json.Unmarshal(body, &p.Problem) != nil || p.Code == "" {
@@ -238,15 +244,15 @@ func ProblemError(status string, body []byte) error {
 	return p
 }
 
-// Error implements error, in the terms of the API.
+// Error implements error. The message uses the API's names for fields.
 func (p *Problem) Error() string { return p.Line(strings.NewReplacer(), FieldOfAPI) }
 
-// Line describes the problem in one line: each field error, else the detail,
-// which is a whole sentence.
+// OneLine formats the problem as one line. The line lists the field errors or, if there are none, contains the
+// detail. The texts pass through replacer, and fieldName supplies the name of each field.
 func (p *Problem) Line(replacer *strings.Replacer, fieldName func(api.FieldError) string) string {
 	var details []string
 	for _, e := range p.Errors {
-		if e.Detail != p.Detail { // refusals repeat it with a field
+		if e.Detail != p.Detail { // Rejections repeat the detail as a field error.
 			details = append(details, strings.TrimSpace(fieldName(e)+" "+replacer.Replace(e.Detail)))
 		}
 	}
@@ -254,12 +260,13 @@ func (p *Problem) Line(replacer *strings.Replacer, fieldName func(api.FieldError
 	if text == "" {
 		text = replacer.Replace(p.Detail)
 	}
-	if p.Code == "invalid-request" { // there is no more to explain
+	if p.Code == "invalid-request" { // "stockade explain" has nothing to add for this code.
 		return text
 	}
 	return fmt.Sprintf("%s (stockade explain %s)", text, p.Code)
 }
 
+// APIFieldName returns the API's name for the header, parameter or body field that a field error refers to.
 func FieldOfAPI(e api.FieldError) string {
 	switch {
 	case e.Header != "":
@@ -272,7 +279,7 @@ func FieldOfAPI(e api.FieldError) string {
 	return "the request:"
 }
 
-// Unreached reports whether a request failed before it was sent.
+// IsDialError reports whether a request failed while connecting, which means that it was not sent.
 func Unreached(err error) bool {
 	dial, ok := errors.AsType[*net.OpError](err)
 	return ok && dial.Op == "dial"

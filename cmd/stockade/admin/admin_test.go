@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestRedirectCannotTurnWriteIntoGet: a redirect makes a PATCH a GET, whose 200 must not count as the change.
+// TestRedirectCannotTurnWriteIntoGet covers a redirect that turns a PATCH into a GET. The 200 response to that GET
+// must not count as a successful write.
 func TestRedirectCannotTurnWriteIntoGet(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {
@@ -17,6 +18,6 @@ func TestRedirectCannotTurnWriteIntoGet(t *testing.T) {
 	defer s.Close()
 	c := Client{baseURLs: []string{s.URL}, http: &http.Client{CheckRedirect: rejectMethodChange}}
 	if _, err := c.Do(t.Context(), Request{Method: http.MethodPatch, Path: "/v1/skus/a"}); err == nil || !strings.Contains(err.Error(), "redirects to") {
-		t.Errorf("%v", err)
+		t.Errorf("Do returned %v, want an error about the redirect", err)
 	}
 }

@@ -11,33 +11,34 @@ import (
 	"stockade/router/client"
 )
 
-// demo sells by itself in a dev, so that there is something to see: one SKU after the other comes in
-// and is sold out within about a minute. Some buyers change their minds, some forget to pay.
+// demo simulates flash sales for "stockade dev --demo", so that the console has something to show. It creates one
+// SKU after another, and each sells out in about a minute. Some simulated buyers cancel, and some let their
+// reservation expire.
 type demo struct {
 	client  *client.Client
 	cluster *cluster
 }
 
-// A wave is the sale of one SKU.
+// These constants shape the simulated flash sale of one SKU.
 const (
 	saleUnits         = 24_000
-	saleRampUp        = 12 * time.Second // until all buyers are there
-	salePeakRate      = 260              // reservations a second then
-	soldOutDuration   = 12 * time.Second // how long buyers still come when it is sold out
-	pauseBetweenSales = 8 * time.Second  // before the next one
+	saleRampUp        = 12 * time.Second // The time that demand takes to reach its peak.
+	salePeakRate      = 260              // Reservations per second.
+	soldOutDuration   = 12 * time.Second // How long buyers keep arriving after the SKU has sold out.
+	pauseBetweenSales = 8 * time.Second
 	buyerTickInterval = 20 * time.Millisecond
-	demoTTLSeconds    = 10 // seconds
-	// backgroundRate is how many a second buy something else meanwhile.
+	demoTTLSeconds    = 10
+	// backgroundRate is the total number of reservations per second for backgroundSKUs.
 	backgroundRate = 6
 )
 
-// flashSaleSKUs are what is sold, in turn; backgroundSKUs sells slowly all the time.
+// flashSaleSKUs go on sale one after another. backgroundSKUs sell slowly all the time.
 var (
 	flashSaleSKUs  = []string{"aurora-sneaker", "midnight-vinyl", "ember-hoodie", "orbit-lamp"}
 	backgroundSKUs = []string{"canvas-tote", "enamel-mug"}
 )
 
-// run sells until ctx ends.
+// run simulates sales until ctx is canceled.
 func (d *demo) run(ctx context.Context) {
 	for _, sku := range backgroundSKUs {
 		d.ensureSKU(ctx, sku, 2*saleUnits)
@@ -51,13 +52,14 @@ func (d *demo) run(ctx context.Context) {
 		d.ensureSKU(ctx, sku, saleUnits)
 		sale, end := context.WithCancel(ctx)
 		go d.endWhenSoldOut(sale, sku, end)
-		d.generateBuyers(sale, func(t time.Duration) float64 { return salePeakRate * min(1, .1+t.Seconds()/saleRampUp.Seconds()) }, sku)
+		rate := func(t time.Duration) float64 { return salePeakRate * min(1, .1+t.Seconds()/saleRampUp.Seconds()) }
+		d.generateBuyers(sale, rate, sku)
 		end()
 		sleep.For(ctx, pauseBetweenSales)
 	}
 }
 
-// endWhenSoldOut calls end when a SKU has been sold out for a while.
+// endWhenSoldOut calls end once a SKU has been sold out for soldOutDuration.
 func (d *demo) endWhenSoldOut(ctx context.Context, sku string, end func()) {
 	for ctx.Err() == nil {
 		if a, err := d.client.Availability(ctx, sku); err == nil && a.SoldOut && !a.MayReturn {
@@ -69,7 +71,8 @@ func (d *demo) endWhenSoldOut(ctx context.Context, sku string, end func()) {
 	}
 }
 
-// generateBuyers sends buyers at a rate that depends on the time since it began, until ctx ends.
+// generateBuyers starts simulated buyers for a SKU until ctx is canceled. rate returns the number of buyers per
+// second, given the time since the start.
 func (d *demo) generateBuyers(ctx context.Context, rate func(time.Duration) float64, sku string) {
 	tick := time.NewTicker(buyerTickInterval)
 	defer tick.Stop()
@@ -86,31 +89,35 @@ func (d *demo) generateBuyers(ctx context.Context, rate func(time.Duration) floa
 	}
 }
 
-// ensureSKU brings a SKU in, if it is not there.
+// ensureSKU creates a SKU if it does not exist. It logs a failure instead of returning it.
 func (d *demo) ensureSKU(ctx context.Context, sku string, units int64) {
 	if err := d.cluster.createSKU(ctx, sku, units); err != nil && ctx.Err() == nil {
 		d.cluster.Log.Warn("failed to create demo SKU", "sku", sku, "error", err)
 	}
 }
 
-// simulateBuyer is one buyer: reserves, thinks, and mostly pays.
+// simulateBuyer reserves units and waits a few seconds. It then confirms the reservation (84%), cancels it (8%) or
+// lets it expire (8%).
 func (d *demo) simulateBuyer(ctx context.Context, sku string) {
 	reservation, err := d.client.Reserve(ctx, client.NewKey(), api.ReserveRequest{
-		SKU: sku, Quantity: []int64{1, 1, 1, 1, 2, 2, 4}[rand.N(7)], TTLSeconds: demoTTLSeconds, BuyerID: fmt.Sprintf("buyer-%d", rand.N(1_000_000)),
+		SKU:        sku,
+		Quantity:   []int64{1, 1, 1, 1, 2, 2, 4}[rand.N(7)],
+		TTLSeconds: demoTTLSeconds,
+		BuyerID:    fmt.Sprintf("buyer-%d", rand.N(1_000_000)),
 	})
 	if err != nil {
-		return // sold out
+		return // The SKU is probably sold out.
 	}
 	sleep.For(ctx, time.Second+rand.N(5*time.Second))
 	switch percentile := rand.N(100); {
 	case percentile < 84:
-		_, _ = d.client.Confirm(ctx, reservation.ID) // what fails expires
+		_, _ = d.client.Confirm(ctx, reservation.ID) // If this fails, the reservation expires.
 	case percentile < 92:
 		_, _ = d.client.Cancel(ctx, reservation.ID)
 	}
 }
 
-// startDemo begins to sell until ctx ends.
+// startDemo starts the simulated sales in the background. They run until ctx is canceled.
 func (c *cluster) startDemo(ctx context.Context) error {
 	var nodes []string
 	for i := range c.nodes {

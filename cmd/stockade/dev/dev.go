@@ -1,4 +1,4 @@
-// Package dev runs a whole cluster in one process, to try things out.
+// Package dev implements "stockade dev", which runs a whole cluster in one process for development and evaluation.
 package dev
 
 import (
@@ -29,28 +29,27 @@ import (
 const (
 	// portStep is the distance between the ports of the nodes: 8400, 8410, 8420.
 	portStep = 10
-	// createRetryInterval is the time between attempts to create a SKU while a shard
-	// elects its leader.
+	// createRetryInterval is the time between attempts to create a SKU while a shard elects its leader.
 	createRetryInterval = 100 * time.Millisecond
 )
 
-// cluster is a cluster in one process.
+// cluster is a development cluster whose nodes all run in this process.
 type cluster struct {
 	*server.Process
 	settings     settings.Values
 	dir          *dataDir
 	nodes        []node
 	initialPeers []clusterconfig.Peer
-	admin        *admin.Client // of the first node
+	admin        *admin.Client // A client for the first node's admin port.
 }
 
-// node is one of its nodes.
+// node is one node of the development cluster.
 type node struct {
-	settings settings.Values // as for stockade node
-	service  *server.Service // nil: it was killed
+	settings settings.Values // The settings that "stockade node" would have.
+	service  *server.Service // Nil while the node is killed.
 }
 
-// Run runs a cluster until ctx ends. It writes to out what to try, and to log what happens.
+// Run runs a development cluster until ctx is canceled. It writes the startup banner to out and the log to log.
 func Run(ctx context.Context, s settings.Values, version string, out, log io.Writer) error {
 	platform.AllowLateWakeups(s.Span("timer-slack"))
 	dir, err := openDataDir(s.Text("data-dir"))
@@ -68,12 +67,11 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 		}
 	}
 	if s.Yes("demo") && !s.Given("in-use") {
-		s = s.With("in-use", s.Text("shards")) // so that units are seen to move
+		s = s.With("in-use", s.Text("shards")) // The demo shows transfers between shards.
 	}
 	c := &cluster{Process: server.New(s, version, log), settings: s, dir: dir}
 	if removed := removeLeftovers(); len(removed) > 0 {
-		// By default dev logs only warnings and errors, and this is about
-		// deleted data.
+		// This is a warning because data was deleted, and because dev hides the info level by default.
 		c.Log.Warn("removed temporary directories left by killed runs", "directories", removed)
 	}
 	return c.Run(ctx, c.start, func(starting context.Context) error {
@@ -89,7 +87,8 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 	})
 }
 
-// withDefaultPeerPort has the peer port two above that of HTTP, as the defaults have it, but always on loopback.
+// withDefaultPeerPort returns the settings with the peer port set to the data port plus 2, as in the defaults. The
+// peer port always listens on a loopback address.
 func withDefaultPeerPort(s settings.Values) (settings.Values, error) {
 	host, port, err := net.SplitHostPort(s.Text("http"))
 	if err != nil {
@@ -102,9 +101,9 @@ func withDefaultPeerPort(s settings.Values) (settings.Values, error) {
 	return s.With("peer", peer), err
 }
 
-// start opens the ports of all nodes first, because the list of initial
-// nodes has all their addresses. Then it starts all nodes at once, because at
-// the first start they wait for each other.
+// start opens the ports of all nodes and then starts the nodes concurrently. The ports come first because the list
+// of initial nodes contains every peer address. The start is concurrent because the nodes of a new cluster wait for
+// each other.
 func (c *cluster) start(ctx context.Context) error {
 	count, err := c.nodeCount()
 	if err != nil {
@@ -124,7 +123,7 @@ func (c *cluster) start(ctx context.Context) error {
 		}
 		addrs := c.nodes[i].service.Addresses
 		c.initialPeers = append(c.initialPeers, clusterconfig.Peer{ID: shardrpc.NodeID(nodeID(i)), Addr: addrs.Peer})
-		// If it is killed and started again, it has the same ports.
+		// Pin the addresses, so that a killed node restarts on the same ports.
 		c.nodes[i].settings = s.With("http", addrs.HTTP).With("ops", addrs.Ops).With("peer", addrs.Peer)
 	}
 	if err := c.startNodes(ctx); err != nil {
@@ -137,13 +136,13 @@ func (c *cluster) start(ctx context.Context) error {
 	return nil
 }
 
-// nodeSettings are the settings of node i as stockade node would have them. Each port that is not 0 is
-// above that of the node before.
+// nodeSettings returns the settings that "stockade node" would have for node i. Each nonzero port is portStep
+// higher than that of the previous node.
 func (c *cluster) nodeSettings(i int) (settings.Values, error) {
 	s := c.settings.For(settings.ForNode).With("id", nodeID(i)).With("data-dir", c.nodeDir(i))
 	for _, port := range []string{"http", "ops", "peer", "gossip"} {
 		if s.Text(port) == "" {
-			continue // no gossip
+			continue // Gossip is off.
 		}
 		addr, err := server.PortAbove(s.Text(port), portStep*i)
 		if err != nil {
@@ -154,7 +153,7 @@ func (c *cluster) nodeSettings(i int) (settings.Values, error) {
 	return s, nil
 }
 
-// openNode opens the ports of node i.
+// openNode opens the ports of node i, without starting the node.
 func (c *cluster) openNode(ctx context.Context, i int) error {
 	s, err := c.OpenNode(ctx, c.nodes[i].settings)
 	if err != nil {
@@ -174,15 +173,16 @@ func (c *cluster) startNodes(ctx context.Context) error {
 	var all sync.WaitGroup
 	for i := range c.nodes {
 		all.Go(func() {
-			if errs[i] = c.nodes[i].service.StartNode(ctx, c.initialPeers...); errs[i] != nil {
-				cancel() // the others need not wait for this one
+			errs[i] = c.nodes[i].service.StartNode(ctx, c.initialPeers...)
+			if errs[i] != nil {
+				cancel() // The other nodes must stop waiting for this one.
 			}
 		})
 	}
 	all.Wait()
 	for _, err := range errs {
 		if err != nil && !errors.Is(err, context.Canceled) {
-			return err // the first cause
+			return err // Prefer the root cause to the cancellations that it triggered.
 		}
 	}
 	return errors.Join(errs...)
@@ -192,7 +192,8 @@ func nodeID(i int) string { return "n" + strconv.Itoa(i+1) }
 
 func (c *cluster) nodeDir(i int) string { return filepath.Join(c.dir.path, nodeID(i)) }
 
-// nodeCount is how many nodes to run: as many as an existing data directory has.
+// nodeCount returns the number of nodes to run. That is the number of nodes in the data directory or, for a new
+// cluster, the value of --nodes.
 func (c *cluster) nodeCount() (int, error) {
 	wanted, found := c.settings.Number("nodes"), 0
 	for i := range settings.MaxDevNodes {
@@ -210,7 +211,7 @@ func (c *cluster) nodeCount() (int, error) {
 	return cmp.Or(found, wanted), nil
 }
 
-// createSeedSKUs creates the SKUs that do not exist yet, through the API.
+// createSeedSKUs creates the SKUs in --seed that do not exist yet, through the admin API.
 func (c *cluster) createSeedSKUs(ctx context.Context) error {
 	for _, s := range c.settings.Seeds("seed") {
 		err := c.createSKU(ctx, string(s.SKU), int64(s.Units))
@@ -225,8 +226,8 @@ func (c *cluster) createSeedSKUs(ctx context.Context) error {
 	return nil
 }
 
-// createSKU creates a SKU, and retries until that is answered. That it exists is fine: an earlier
-// start created it.
+// createSKU creates a SKU, and retries after retryable API errors. It succeeds if the SKU already exists, because
+// an earlier run may have created it.
 func (c *cluster) createSKU(ctx context.Context, sku string, units int64) error {
 	put := admin.Request{
 		Method: http.MethodPut, Path: "/v1/skus/" + sku,
@@ -250,7 +251,7 @@ func (c *cluster) createSKU(ctx context.Context, sku string, units int64) error 
 	}
 }
 
-// printBanner prints the addresses and commands to paste.
+// printBanner prints the cluster's addresses and example commands that the user can paste.
 func (c *cluster) printBanner(w io.Writer, version, advice string) error {
 	found, _, err := clusterconfig.Inspect(c.nodeDir(0))
 	if err != nil {
@@ -264,7 +265,7 @@ func (c *cluster) printBanner(w io.Writer, version, advice string) error {
 	}
 	shell := "another terminal"
 	if runtime.GOOS == "windows" {
-		shell = "Git Bash" // its own shells quote in another way
+		shell = "Git Bash" // The native Windows shells use different quoting.
 	}
 	sku, create := "demo", fmt.Sprintf("  curl -sS -X PUT http://%s/v1/skus/demo -H 'Content-Type: application/json' -d '{\"on_hand\":1000}'\n", first.Ops)
 	if seeds := c.settings.Seeds("seed"); len(seeds) > 0 {
@@ -287,11 +288,12 @@ these commands into %s:
 
 %s%s%s
 Press Ctrl-C to stop.
-`, version, formatCount(len(c.nodes), "node"), formatCount(found.Cluster.Used(), "active shard"), where, first.Ops, first.HTTP, first.Ops, demo, shell, create, exampleCurlCommands(first.HTTP, sku), advice)
+`, version, formatCount(len(c.nodes), "node"), formatCount(found.Cluster.Used(), "active shard"), where,
+		first.Ops, first.HTTP, first.Ops, demo, shell, create, exampleCurlCommands(first.HTTP, sku), advice)
 	return err
 }
 
-// formatCount is a number of things.
+// formatCount formats a number with the singular or plural of a noun, such as "3 nodes".
 func formatCount(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
@@ -299,7 +301,8 @@ func formatCount(n int, noun string) string {
 	return strconv.Itoa(n) + " " + noun
 }
 
-// exampleCurlCommands are three commands that work when pasted one after the other.
+// exampleCurlCommands returns shell commands that reserve a unit, confirm the reservation and read the
+// availability.
 func exampleCurlCommands(addr, sku string) string {
 	return fmt.Sprintf(`  id=$(curl -sS http://%[1]s/v1/reservations -H 'Content-Type: application/json' -H "Idempotency-Key: $(date +%%s)" -d '{"sku":"%[2]s","quantity":1}' | sed -n 's/.*"id":"\([^"]*\)".*/\1/p')
   curl -sS -X POST "http://%[1]s/v1/reservations/$id/confirm"

@@ -10,16 +10,17 @@ import (
 	"stockade/internal/platform"
 )
 
-// Without --data-dir, dev works in a temporary directory and removes it when it
-// stops. If it was killed, the next dev removes it.
+// Without --data-dir, "stockade dev" uses a temporary directory and deletes it on exit. If the process is killed,
+// the next run deletes the directory.
 //
-// A directory is removed only if its name is one of dev's, it belongs to the
-// user, and it has a marker file whose lock is free. dev puts markers only into
-// directories that it made, and the kernel frees the lock when the process ends.
-// A directory given by --data-dir gets no marker, and loses one that it has.
+// A leftover directory is deleted only if its name starts with dirPrefix, the current user owns it, and it contains
+// a marker file that is not locked. A run writes a marker only into a directory that it created, and locks the
+// marker until the process ends. A directory that is passed as --data-dir gets no marker, and loses an existing
+// one.
 //
-// An empty marker counts for nothing. So one can be locked before it counts, and
-// stop counting before it is unlocked: Windows renames and removes no open file.
+// An empty marker is ignored. A run can therefore lock a marker before the marker takes effect, and disable a
+// marker before unlocking it. Renaming or deleting a locked marker would not work, because Windows allows neither
+// for an open file.
 
 const (
 	dirPrefix      = "stockade-dev-"
@@ -27,15 +28,14 @@ const (
 	markerText     = "stockade dev removes this directory.\n"
 )
 
-// dataDir is the data directory of a dev.
+// dataDir is the data directory of a development cluster.
 type dataDir struct {
 	path      string
 	temporary bool
-	marker    *os.File // holds the lock; nil for --data-dir
+	marker    *os.File // The locked marker file. Nil unless the directory is temporary.
 }
 
-// openDataDir takes the named directory, or makes a temporary one if named is
-// empty.
+// openDataDir opens the directory in named. If named is empty, it creates a temporary directory instead.
 func openDataDir(named string) (*dataDir, error) {
 	if named != "" {
 		return &dataDir{path: named}, makePermanent(named)
@@ -57,8 +57,8 @@ func openDataDir(named string) (*dataDir, error) {
 	return &dataDir{path: path, temporary: true, marker: marker}, nil
 }
 
-// makePermanent removes the marker from a directory given by --data-dir, unless
-// a running dev holds its lock.
+// makePermanent removes the marker file from a directory that was passed as --data-dir, so that no later run
+// deletes the directory. It returns an error if a running "stockade dev" has locked the marker.
 func makePermanent(path string) error {
 	marker, err := os.OpenFile(filepath.Join(path, markerFileName), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -76,14 +76,15 @@ func makePermanent(path string) error {
 	return nil
 }
 
-// close unlocks the directory, and removes it if it is temporary.
+// close deletes the directory if it is temporary.
 func (d *dataDir) close() {
 	if d.temporary {
-		_ = removeTempDir(d.path, d.marker) // the next dev removes what is left
+		_ = removeTempDir(d.path, d.marker) // If this fails, the next run deletes what is left.
 	}
 }
 
-// removeTempDir removes a temporary directory, at last its marker, which this process has locked.
+// removeTempDir deletes a temporary directory whose marker this process has locked. It deletes the marker last, so
+// that the next run can finish an interrupted deletion.
 func removeTempDir(path string, marker *os.File) error {
 	entries, err := os.ReadDir(path)
 	for _, e := range entries {
@@ -97,10 +98,9 @@ func removeTempDir(path string, marker *os.File) error {
 	return os.RemoveAll(path)
 }
 
-// removeLeftovers removes the temporary directories of devs that were killed,
-// and returns those that could be removed.
+// removeLeftovers deletes the temporary directories of killed runs, and returns the paths that it deleted.
 func removeLeftovers() (removed []string) {
-	found, _ := filepath.Glob(filepath.Join(os.TempDir(), dirPrefix+"*")) // the pattern is well-formed
+	found, _ := filepath.Glob(filepath.Join(os.TempDir(), dirPrefix+"*")) // The pattern is valid.
 	for _, path := range found {
 		if removeLeftover(path) {
 			removed = append(removed, path)
@@ -110,7 +110,7 @@ func removeLeftovers() (removed []string) {
 }
 
 func removeLeftover(path string) bool {
-	info, err := os.Lstat(path) // a link may lead anywhere
+	info, err := os.Lstat(path) // Do not follow a symbolic link, which could point anywhere.
 	if err != nil || !info.IsDir() || platform.OfAnother(info) {
 		return false
 	}
@@ -129,7 +129,7 @@ func removeLeftover(path string) bool {
 	return removeTempDir(path, marker) == nil
 }
 
-// lockFile locks a file for the life of this process, or until it is closed.
+// lockFile locks a file until the file is closed or the process ends. It fails if another process holds the lock.
 func lockFile(f *os.File) error {
 	free, err := platform.TryLock(f)
 	if err == nil && !free {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// simulateKill frees the lock and leaves the files, as a killed process does.
+// simulateKill releases the marker's lock and leaves the files in place, as a killed process does.
 func (d *dataDir) simulateKill(t *testing.T) {
 	t.Helper()
 	if err := d.marker.Close(); err != nil {
@@ -25,7 +25,7 @@ func openDir(t *testing.T, named string) *dataDir {
 	return d
 }
 
-// hasNodeFile reports whether a directory and the file that files puts into it are there.
+// hasNodeFile reports whether a directory still contains the file that writeNodeFile created.
 func hasNodeFile(path string) bool {
 	_, err := os.Stat(filepath.Join(path, "n1", "node.json"))
 	return err == nil
@@ -42,8 +42,8 @@ func writeNodeFile(t *testing.T, path string) string {
 	return path
 }
 
-// TestLeftoversAreRemoved has one directory of each kind, of which only the
-// first is abandoned.
+// TestLeftoversAreRemoved sets up directories that are abandoned, in use, passed as --data-dir or behind a symbolic
+// link. Only the abandoned one may be deleted.
 func TestLeftoversAreRemoved(t *testing.T) {
 	tmp := t.TempDir()
 	t.Setenv("TMPDIR", tmp)
@@ -52,7 +52,7 @@ func TestLeftoversAreRemoved(t *testing.T) {
 	dead.simulateKill(t)
 
 	inUse := openDir(t, "")
-	named := filepath.Join(tmp, dirPrefix+"named") // named by a user, with dev's prefix
+	named := filepath.Join(tmp, dirPrefix+"named") // The user chose a name with the temporary prefix.
 	adopted := openDir(t, "")
 	adopted.simulateKill(t)
 	linked := openDir(t, "")
@@ -77,14 +77,14 @@ func TestLeftoversAreRemoved(t *testing.T) {
 	}
 	for _, path := range keptPaths {
 		if !hasNodeFile(path) {
-			t.Errorf("%s is gone", path)
+			t.Errorf("%s was deleted, want it kept", path)
 		}
 	}
 	if removed := removeLeftovers(); len(removed) != 0 {
-		t.Errorf("removed again: %v", removed)
+		t.Errorf("the second call removed %v, want nothing", removed)
 	}
 	if _, err := openDataDir(inUse.path); err == nil {
-		t.Errorf("the directory of a running dev was taken")
+		t.Errorf("opening the directory of a running process succeeded, want an error")
 	}
 	inUse.close()
 	if hasNodeFile(inUse.path) {

@@ -9,7 +9,8 @@ import (
 	"stockade/cmd/stockade/settings"
 )
 
-// TestAdaptToContainer: only --insecure opens the ports, and never one beside an address that was chosen.
+// TestAdaptToContainer checks that the ports listen on all interfaces only with --insecure, and only if the user
+// has set neither address.
 func TestAdaptToContainer(t *testing.T) {
 	for _, tc := range []struct{ flags, http, ops, advice string }{
 		{"--insecure", ":8400", ":8401", ""},
@@ -27,7 +28,8 @@ func TestAdaptToContainer(t *testing.T) {
 			t.Fatal(err)
 		}
 		if s, advice := adaptToContainer(s); s.Text("http") != tc.http || s.Text("ops") != tc.ops || advice != tc.advice {
-			t.Errorf("%s: it listens on %s and %s, and says %q", tc.flags, s.Text("http"), s.Text("ops"), advice)
+			t.Errorf("%s: got %s, %s and advice %q, want %s, %s and %q",
+				tc.flags, s.Text("http"), s.Text("ops"), advice, tc.http, tc.ops, tc.advice)
 		}
 	}
 }

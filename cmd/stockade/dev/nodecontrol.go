@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// restartTimeout bounds the start of a node that was killed.
+// restartTimeout limits how long the restart of a killed node may take.
 const restartTimeout = 30 * time.Second
 
-// nodeControlHandler lets the console that a node of a demo serves kill the other nodes, and bring them
-// back.
+// nodeControlHandler returns the HTTP handler through which the demo console on node self kills and restarts the
+// other nodes.
 func (c *cluster) nodeControlHandler(self int) http.Handler {
 	change := func(do func(i int) error) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
@@ -42,7 +42,7 @@ func (c *cluster) killNode(i int) error {
 	return nil
 }
 
-// restartNode starts a killed node again, at its addresses and with its data.
+// restartNode restarts a killed node with its previous addresses and data.
 func (c *cluster) restartNode(i int) error {
 	if c.nodes[i].service != nil {
 		return nil
@@ -54,7 +54,7 @@ func (c *cluster) restartNode(i int) error {
 	}
 	err := c.nodes[i].service.StartNode(ctx, c.initialPeers...)
 	if err != nil {
-		_ = c.killNode(i) // the first error matters more
+		_ = c.killNode(i) // The start error matters more.
 	}
 	return err
 }

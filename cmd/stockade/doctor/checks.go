@@ -15,45 +15,48 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// How bad a finding is.
+// The severity levels of a finding.
 const (
 	levelOK      = "ok"
-	levelWarning = "warning" // it works, and may not for long
-	LevelProblem = "problem"
+	levelWarning = "warning" // The cluster works, but may not keep working.
+	LevelProblem = "problem" // Something needs to be fixed.
 )
 
-// Finding is one line of doctor's.
+// Finding is the result of a check. It is one line in the output of "stockade doctor".
 type Finding struct {
 	Level   string   `json:"level"`
 	Check   string   `json:"check"`
-	Message string   `json:"message"` // what it means for buyers, what is, and where
+	Message string   `json:"message"` // The condition, its location and its effect on buyers.
 	Since   api.Time `json:"since,omitzero"`
-	Action  string   `json:"action,omitempty"`  // what to do
-	Command string   `json:"command,omitempty"` // that helps
-	Nodes   []string `json:"nodes,omitempty"`   // on whose machines; none: on any
-	Runbook string   `json:"runbook,omitempty"` // a page of docs/runbooks
+	Action  string   `json:"action,omitempty"`  // The recommended fix.
+	Command string   `json:"command,omitempty"` // A shell command that helps.
+	Nodes   []string `json:"nodes,omitempty"`   // The nodes to run Command on. Empty means any machine.
+	Runbook string   `json:"runbook,omitempty"` // The name of a page in docs/runbooks.
 }
 
 func newFinding(level, action, format string, args ...any) Finding {
 	return Finding{Level: level, Action: action, Message: fmt.Sprintf(format, args...)}
 }
 
-// withRemedy adds what helps to a finding.
+// withRemedy returns a copy of the finding with a runbook, a command and the nodes to run the command on.
 func (f Finding) withRemedy(runbook, command string, nodes ...string) Finding {
-	f.Runbook, f.Command, f.Nodes = runbook, command, nodes
+	f.Runbook = runbook
+	f.Command = command
+	f.Nodes = nodes
 	return f
 }
 
-// check judges one thing. When neither package findings nor judge finds anything wrong, fine is said, unless it is empty.
+// check examines one aspect of the cluster or the machine. Its findings come from run, and from the problems that
+// package diagnose reports under the same name.
 type check struct {
 	name      string
-	okMessage string
-	run       func(*observations) []Finding // what only doctor can see; or nil
+	okMessage string                        // Reported if the check has no findings, unless it is empty.
+	run       func(*observations) []Finding // Finds what package diagnose cannot see. It may be nil.
 }
 
-// A new check is a function and a line in one of these lists.
+// To add a check, write its function and add a line to one of these lists.
 var (
-	// clusterChecks judge what the node that was asked first knows of all.
+	// clusterChecks examine the status of the whole cluster.
 	clusterChecks = []check{
 		{"nodes", "all nodes are running and can reach each other", checkNodes},
 		{"versions", "all nodes run the same version", nil},
@@ -62,7 +65,7 @@ var (
 		{"zones", "", nil},
 		{"memory", "all nodes have memory available for new reservations", nil},
 	}
-	// nodeChecks judge what each node says of itself.
+	// nodeChecks examine the metrics and the readiness that each node reports about itself.
 	nodeChecks = []check{
 		{"invariants", "no invariant violations", checkInvariants},
 		{"clocks", "node clocks are in sync", checkClocks},
@@ -71,21 +74,21 @@ var (
 		{"certs", "no certificate expires soon", checkCertificates},
 		{"backups", "", checkBackups},
 	}
-	// machineChecks judge the machine that doctor runs on.
+	// machineChecks examine the machine that the command runs on.
 	machineChecks = []check{
 		{"memory", "", checkMemory},
 		{"data-dir", "", checkDataDir},
 	}
 )
 
-// What is well on a machine. What alerts look at too has its limits in package findings.
+// These thresholds apply only to doctor. The thresholds that alerts share are in package diagnose.
 const (
-	slowFsyncThreshold = 10 * time.Millisecond // solid-state disks take less than one
-	minOpenFileLimit   = 10_000                // each connection of a client takes one
-	maxOpenFileRatio   = 0.8                   // of those that may be open
+	slowFsyncThreshold = 10 * time.Millisecond // An SSD needs less than a millisecond.
+	minOpenFileLimit   = 10_000                // Each client connection uses a file descriptor.
+	maxOpenFileRatio   = 0.8                   // The fraction of the open file limit that may be in use.
 )
 
-// runChecks runs the checks.
+// runChecks runs all checks on the observations and returns their findings.
 func (o *observations) runChecks() (all []Finding) {
 	for _, err := range o.urlErrs {
 		f := newFinding(LevelProblem, cmp.Or(admin.WrongSetting(err), "Start the node, or correct --ops-url"), "request failed: %v", err)
@@ -123,14 +126,20 @@ func (o *observations) runChecks() (all []Finding) {
 	return all
 }
 
-// reportedFindings gives what the cluster says of itself in one check, with what came instead of the answers of the nodes that
-// it is about. That one does not answer is a problem, even while others stand in for it.
+// reportedFindings converts the problems that package diagnose reported for one check to findings. If a problem
+// concerns a node that is down, the finding includes the error from querying that node. Such a finding always has
+// LevelProblem, even if other nodes have taken over.
 func (o *observations) reportedFindings(reported []api.Trouble, check string) (found []Finding) {
 	for _, t := range reported {
 		if t.Check != check {
 			continue
 		}
-		f := Finding{Level: levelWarning, Message: strings.TrimSuffix(t.What, "."), Since: t.Since, Action: strings.TrimSuffix(t.Do, ".")}
+		f := Finding{
+			Level:   levelWarning,
+			Message: strings.TrimSuffix(t.What, "."),
+			Since:   t.Since,
+			Action:  strings.TrimSuffix(t.Do, "."),
+		}
 		switch {
 		case t.Severe:
 			f.Level = LevelProblem
@@ -139,7 +148,8 @@ func (o *observations) reportedFindings(reported []api.Trouble, check string) (f
 		}
 		for i := range o.nodes {
 			if n := &o.nodes[i]; n.adminPortErr != nil && !n.Alive && slices.Contains(t.Nodes, n.ID) {
-				f.Level, f.Message = LevelProblem, fmt.Sprintf("%s (%s: %v)", f.Message, n.ID, n.adminPortErr)
+				f.Level = LevelProblem
+				f.Message = fmt.Sprintf("%s (%s: %v)", f.Message, n.ID, n.adminPortErr)
 			}
 		}
 		found = append(found, f.withRemedy(t.Runbook, t.Command, t.Nodes...))
@@ -147,6 +157,7 @@ func (o *observations) reportedFindings(reported []api.Trouble, check string) (f
 	return found
 }
 
+// countResponding returns the number of nodes whose admin port responded.
 func (o *observations) countResponding() (nodes int) {
 	for i := range o.nodes {
 		if o.nodes[i].adminPortErr == nil {
@@ -156,7 +167,8 @@ func (o *observations) countResponding() (nodes int) {
 	return nodes
 }
 
-// checkNodes looks for nodes and pairs of them that don't reach each other. The cluster says itself who is down.
+// checkNodes reports nodes that are still starting, or that are unreachable from this machine or from other nodes.
+// It skips nodes that are down, because package diagnose reports those.
 func checkNodes(o *observations) (found []Finding) {
 	const runbook = "StockadeCutOff"
 	for i := range o.nodes {
@@ -184,13 +196,13 @@ func checkNodes(o *observations) (found []Finding) {
 	return found
 }
 
-// isStarting reports whether the node answers that it is not ready for questions.
+// isStarting reports whether the node responded that it is still starting.
 func (n *nodeReport) isStarting() bool {
 	var p *admin.Problem
 	return errors.As(n.adminPortErr, &p) && p.Code == problems.NotReady
 }
 
-// nodesThatCannotReach lists the nodes that answer and don't reach a node.
+// nodesThatCannotReach returns the IDs of the responding nodes that consider the node id to be down.
 func (o *observations) nodesThatCannotReach(id string) (nodes []string) {
 	for i := range o.nodes {
 		for _, n := range o.nodes[i].cluster.Nodes {
@@ -202,8 +214,8 @@ func (o *observations) nodesThatCannotReach(id string) (nodes []string) {
 	return nodes
 }
 
-// checkShards says how many nodes may fail, unless a shard or a node is missing already, and who has more than its part
-// of the work.
+// checkShards reports how many node failures the cluster can tolerate, and whether shard leadership is unbalanced.
+// It reports nothing during an outage.
 func checkShards(o *observations) []Finding {
 	if diagnose.Outage(&o.cluster) != nil {
 		return nil
@@ -234,8 +246,8 @@ func checkLeaderBalance(o *observations) []Finding {
 		"shard leadership is unbalanced: %s", strings.Join(words, ", ")).withRemedy("", "stockade cluster handoff SHARD")}
 }
 
-// checkReplicas looks for replicas that are not ready for another reason than that they lag, which package findings
-// reports.
+// checkReplicas reports replicas that are not ready. It skips replicas that lag far behind or have no leader,
+// because package diagnose reports those.
 func checkReplicas(o *observations) (found []Finding) {
 	for _, s := range o.cluster.Shards {
 		for _, r := range s.Replicas {
@@ -252,7 +264,8 @@ func checkReplicas(o *observations) (found []Finding) {
 	return found
 }
 
-// replicaNotReadyReason is what a node says that its replica of a shard lacks; "" for nothing.
+// replicaNotReadyReason returns why a node's replica of a shard is not ready, and since when. The reason is "" if
+// the replica is ready or the node did not respond.
 func (o *observations) replicaNotReadyReason(node string, shard int) (missing string, since api.Time) {
 	for i := range o.nodes {
 		for _, s := range o.nodes[i].readiness.Shards {
@@ -264,7 +277,7 @@ func (o *observations) replicaNotReadyReason(node string, shard int) (missing st
 	return "", 0
 }
 
-// checkInvariants looks for what must not happen, and ended no node.
+// checkInvariants reports invariant violations that did not make a node exit.
 func checkInvariants(o *observations) (found []Finding) {
 	for i := range o.nodes {
 		n := &o.nodes[i]
@@ -279,7 +292,7 @@ func checkInvariants(o *observations) (found []Finding) {
 	return found
 }
 
-// checkClocks names the two nodes whose clocks differ most.
+// checkClocks reports the two nodes whose clocks differ most, if the difference exceeds the allowed skew.
 func checkClocks(o *observations) []Finding {
 	offset := diagnose.MostOffset.Seconds()
 	var ahead, behind string
@@ -293,9 +306,11 @@ func checkClocks(o *observations) []Finding {
 			}
 			switch skew := s.GetGauge().GetValue(); {
 			case skew > offset:
-				offset, ahead, behind = skew, peer, o.nodes[i].ID
+				offset = skew
+				ahead, behind = peer, o.nodes[i].ID
 			case -skew > offset:
-				offset, ahead, behind = -skew, o.nodes[i].ID, peer
+				offset = -skew
+				ahead, behind = o.nodes[i].ID, peer
 			}
 		}
 	}
@@ -306,7 +321,7 @@ func checkClocks(o *observations) []Finding {
 		"the clock on node %s is %.1f s ahead of the clock on node %s", ahead, offset, behind).withRemedy("StockadeClockSkew", "timedatectl", ahead, behind)}
 }
 
-// checkDisks looks at what the nodes say of their disks.
+// checkDisks reports nodes whose disk is almost full or whose write-ahead log has many slow writes.
 func checkDisks(o *observations) (found []Finding) {
 	for i := range o.nodes {
 		n := &o.nodes[i]
@@ -319,7 +334,7 @@ func checkDisks(o *observations) (found []Finding) {
 					slow -= b.GetCumulativeCount()
 				}
 			}
-			if slow > 10+all/100 { // a few may be slow while a node starts
+			if slow > 10+all/100 { // A few slow writes are normal while a node starts.
 				found = append(found, newFinding(levelWarning, "Every sale waits for these writes. Check whether another process is writing to the same disk",
 					"%d of %d write-ahead log writes on node %s took longer than %v s since the node started", slow, all, n.ID, diagnose.SlowWrite).withRemedy("StockadeSlowSync", "iostat -x 1", n.ID))
 			}
@@ -328,7 +343,7 @@ func checkDisks(o *observations) (found []Finding) {
 	return found
 }
 
-// checkFreeSpace judges how much of a disk is left.
+// checkFreeSpace returns a warning if a disk is almost full. The sizes are in bytes.
 func checkFreeSpace(where string, free, size float64, nodes ...string) []Finding {
 	if free < diagnose.LeastFree*size {
 		return []Finding{newFinding(levelWarning, "A node exits when its disk is full. Free up space, but do not delete anything in the data directory",
@@ -337,7 +352,7 @@ func checkFreeSpace(where string, free, size float64, nodes ...string) []Finding
 	return nil
 }
 
-// checkOpenFiles looks at the limit of open files of each node.
+// checkOpenFiles reports nodes whose open file limit is low or almost reached.
 func checkOpenFiles(o *observations) (found []Finding) {
 	for i := range o.nodes {
 		m := o.nodes[i].metrics
@@ -350,7 +365,7 @@ func checkOpenFiles(o *observations) (found []Finding) {
 	return found
 }
 
-// checkCertificates looks for those that end soon, and for ports that need none.
+// checkCertificates reports certificates that expire soon, and nodes that also accept connections without TLS.
 func checkCertificates(o *observations) (found []Finding) {
 	for i := range o.nodes {
 		n := &o.nodes[i]
@@ -371,13 +386,15 @@ func checkCertificates(o *observations) (found []Finding) {
 	return found
 }
 
-// checkBackups tells how old the last backup is. Each node knows of those that it gave.
+// checkBackups reports the age of the last backup. Each node knows only the backups that it served, so the check
+// uses the latest time from all nodes.
 func checkBackups(o *observations) []Finding {
 	var last float64
-	earliestStart := math.Inf(1) // since when
+	earliestStart := math.Inf(1) // A Unix time, like last.
 	for i := range o.nodes {
 		if m := o.nodes[i].metrics; m != nil {
-			last, earliestStart = max(last, m.sum("stockade_backup_timestamp_seconds")), min(earliestStart, m.sum("process_start_time_seconds"))
+			last = max(last, m.sum("stockade_backup_timestamp_seconds"))
+			earliestStart = min(earliestStart, m.sum("process_start_time_seconds"))
 		}
 	}
 	message := "the last backup was taken %v ago"

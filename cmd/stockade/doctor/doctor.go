@@ -1,4 +1,5 @@
-// Package doctor finds out what is wrong with a cluster and with this machine, and what to do.
+// Package doctor implements "stockade doctor". It diagnoses problems with a running cluster and with the local
+// machine, and recommends fixes.
 package doctor
 
 import (
@@ -21,34 +22,35 @@ import (
 	"stockade/router/api"
 )
 
-// roundTimeout bounds each of the two rounds of questions. A node takes a second to
-// answer for a cluster in which another one does not.
+// roundTimeout limits each of the two rounds of requests, and the disk test. A node needs a second to return the
+// cluster status if another node is unresponsive.
 const roundTimeout = 3 * time.Second
 
-// observations is what is known when the checks judge.
+// observations holds everything that doctor has collected about the cluster and the machine. The checks read it.
 type observations struct {
 	http    *http.Client
-	scheme  string       // of the first URL that answered
-	urlErrs []error      // for each URL that was given and did not answer
-	cluster api.Cluster  // as the first URL that answered tells it; without nodes: none did
-	nodes   []nodeReport // of the nodes in cluster
+	scheme  string  // The scheme of the first URL that responded, such as "https:".
+	urlErrs []error // One error for each given URL that failed.
+	// The status from the first URL that responded. It has no nodes if none did.
+	cluster api.Cluster
+	nodes   []nodeReport // One report for each node in cluster.
 	machine machineInfo
 }
 
-// nodeReport is what a node says when it is asked for itself.
+// nodeReport holds the responses of one node to doctor's requests.
 type nodeReport struct {
-	api.Node                 // as the first URL tells it
-	adminPortErr error       // why the administration port did not answer; then the rest is empty
-	cluster      api.Cluster // as this node sees it
+	api.Node                 // The node's entry in the cluster status.
+	adminPortErr error       // If the admin port failed, cluster, readiness and metrics are empty.
+	cluster      api.Cluster // The cluster status as this node sees it.
 	readiness    api.Readiness
 	metrics      metrics
-	dataPortErr  error // why the selling port did not answer
+	dataPortErr  error // Why the data port did not respond, or nil.
 }
 
-// metrics are what /metrics says, by name.
+// metrics holds the metric families from a node's /metrics endpoint, by name.
 type metrics map[string]*dto.MetricFamily
 
-// sum adds a metric up; 0 when there is none of that name.
+// sum returns the sum of all series of a gauge or counter. It returns 0 if the metric does not exist.
 func (m metrics) sum(name string) (sum float64) {
 	for _, s := range m[name].GetMetric() {
 		sum += s.GetGauge().GetValue() + s.GetCounter().GetValue()
@@ -56,13 +58,13 @@ func (m metrics) sum(name string) (sum float64) {
 	return sum
 }
 
-// Examine looks at the cluster behind some URLs, at this machine, and at the disk of a data directory if
-// that is not "".
+// Examine runs all checks on the cluster at the given admin URLs and on this machine, and returns the findings. If
+// dataDir is not empty, it also checks the disk of that directory.
 func Examine(ctx context.Context, client *http.Client, urls []string, dataDir string) []Finding {
 	o := &observations{http: client}
 	var wg sync.WaitGroup
 	wg.Go(func() { o.machine = examineMachine(ctx, dataDir) })
-	wg.Go(func() { // first the URLs are asked for the nodes, then these
+	wg.Go(func() { // Get the list of nodes from the URLs, and then query each node.
 		o.findCluster(ctx, urls)
 		o.queryNodes(ctx)
 		o.mergeNodeViews()
@@ -71,7 +73,8 @@ func Examine(ctx context.Context, client *http.Client, urls []string, dataDir st
 	return o.runChecks()
 }
 
-// findCluster asks the given URLs for the cluster.
+// findCluster requests the cluster status from all URLs concurrently, and keeps that of the first URL that
+// succeeds.
 func (o *observations) findCluster(ctx context.Context, urls []string) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
@@ -91,7 +94,7 @@ func (o *observations) findCluster(ctx context.Context, urls []string) {
 	}
 }
 
-// queryNodes asks each node of the cluster for itself.
+// queryNodes queries all nodes of the cluster concurrently and fills in o.nodes.
 func (o *observations) queryNodes(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
@@ -106,7 +109,7 @@ func (o *observations) queryNodes(ctx context.Context) {
 		switch {
 		case n.Ops == "":
 			o.nodes[i].adminPortErr = errors.New("the node has not advertised its addresses yet")
-		case count[n.Ops] > 1: // it can't be told who answers there
+		case count[n.Ops] > 1: // A response could come from either node.
 			o.nodes[i].adminPortErr = errors.New("another node advertises the same admin address")
 		default:
 			wg.Go(func() { o.queryNode(ctx, &o.nodes[i]) })
@@ -115,14 +118,16 @@ func (o *observations) queryNodes(ctx context.Context) {
 	wg.Wait()
 }
 
-// mergeNodeViews corrects what the first URL tells by what the other nodes see: its node may be the one that is cut off.
+// mergeNodeViews corrects the cluster status with the views of all nodes. The node that supplied the status may be
+// the one that is cut off from the others.
 func (o *observations) mergeNodeViews() {
 	for j := range o.nodes {
 		n := &o.nodes[j]
 		if n.isStarting() {
 			n.Alive, o.cluster.Nodes[j].Alive = true, true
 		}
-		for i := range min(len(n.cluster.Nodes), len(o.nodes)) { // in the same order, unless one comes or goes
+		// All views list the nodes in the same order, unless a node is joining or leaving.
+		for i := range min(len(n.cluster.Nodes), len(o.nodes)) {
 			if o.nodes[i].ID == n.cluster.Nodes[i].ID && n.cluster.Nodes[i].Alive {
 				o.nodes[i].Alive, o.cluster.Nodes[i].Alive = true, true
 			}
@@ -136,7 +141,7 @@ func (o *observations) mergeNodeViews() {
 	}
 }
 
-// queryNode asks a node's ports at the same time.
+// queryNode requests a node's cluster status, readiness and metrics, and probes its data port, all concurrently.
 func (o *observations) queryNode(ctx context.Context, n *nodeReport) {
 	base := o.scheme + "//" + n.Ops
 	var wg sync.WaitGroup
@@ -153,7 +158,7 @@ func (o *observations) queryNode(ctx context.Context, n *nodeReport) {
 	}
 }
 
-// fetch reads a document of a node.
+// fetch gets a path from a node and decodes the response into into, as metrics or as JSON.
 func (o *observations) fetch(ctx context.Context, base, path string, into any) error {
 	r := admin.Request{Method: http.MethodGet, Path: path}
 	if path == "/readyz" {
@@ -162,7 +167,7 @@ func (o *observations) fetch(ctx context.Context, base, path string, into any) e
 	body, err := admin.New(base, o.http).Do(ctx, r)
 	var p *admin.Problem
 	if errors.As(err, &p) && path == "/readyz" {
-		body, err = p.Document, nil // it lists the shards too
+		body, err = p.Document, nil // A "not ready" response also lists the shards.
 	}
 	if err != nil {
 		return simplifyRequestError(err)
@@ -175,7 +180,7 @@ func (o *observations) fetch(ctx context.Context, base, path string, into any) e
 	return json.Unmarshal(body, into)
 }
 
-// simplifyRequestError says why there was no answer, without the request.
+// simplifyRequestError returns the cause of a failed request without the method and the URL.
 func simplifyRequestError(err error) error {
 	var u *url.Error
 	switch {

@@ -20,7 +20,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// healthyClusterJSON is what GET /v1/cluster tells of three nodes that are well.
+// healthyClusterJSON is the response to GET /v1/cluster for three healthy nodes.
 const healthyClusterJSON = `{"cluster_id": "c", "failure_tolerance": 1, "nodes": [
 	{"id": "a", "http": "10.0.0.1:8400", "ops": "10.0.0.1:8401", "peer": "10.0.0.1:8402", "alive": true, "version": "1.0.0"},
 	{"id": "b", "http": "10.0.0.2:8400", "ops": "10.0.0.2:8401", "peer": "10.0.0.2:8402", "alive": true, "version": "1.0.0"},
@@ -31,7 +31,7 @@ const healthyClusterJSON = `{"cluster_id": "c", "failure_tolerance": 1, "nodes":
 		{"node": "c", "applied_index": 8999, "applied": 7999, "hash": "02"}]},
 	{"shard": 1, "leader": "b", "voters": ["a", "b", "c"], "commit_index": 7, "replicas": [{"node": "a"}, {"node": "b"}, {"node": "c"}]}]}`
 
-// healthyMetrics is a part of what GET /metrics tells then.
+// healthyMetrics is an excerpt from the /metrics of a healthy node.
 const healthyMetrics = `
 # TYPE process_open_fds gauge
 process_open_fds 60
@@ -63,7 +63,7 @@ stockade_log_write_seconds_sum 10
 stockade_log_write_seconds_count 5000
 `
 
-// healthyObservations is an examination of these nodes.
+// healthyObservations returns the observations of a healthy three-node cluster.
 func healthyObservations(t *testing.T) *observations {
 	t.Helper()
 	o := new(observations)
@@ -92,20 +92,21 @@ func readMetrics(t *testing.T, text string) metrics {
 	return m
 }
 
-// TestChecks changes one thing after the other of a cluster that is well.
+// TestChecks introduces one problem at a time into a healthy cluster, and checks the findings.
 func TestChecks(t *testing.T) {
 	refused := errors.New("connection refused")
 	metric := func(node int, was, is string) func(*observations) {
 		return func(o *observations) {
 			if !strings.Contains(healthyMetrics, was) {
-				t.Fatalf("there is no %s", was)
+				t.Fatalf("healthyMetrics does not contain %s", was)
 			}
 			o.nodes[node].metrics = readMetrics(t, strings.Replace(healthyMetrics, was, is, 1))
 		}
 	}
 	for name, tc := range map[string]struct {
 		change func(*observations)
-		want   []string // level, check, and a part of the message; of all findings that are not ok
+		// The level, the check and the start of the message of each finding that is not ok.
+		want []string
 	}{
 		"nothing": {func(*observations) {}, nil},
 		"node down": {func(o *observations) {
@@ -122,7 +123,7 @@ func TestChecks(t *testing.T) {
 			o.nodes[0].cluster.Nodes[1].Alive, o.cluster.Shards[1].Leader, o.nodes[1].cluster = false, nil, api.Cluster{}
 			o.mergeNodeViews()
 		}, []string{"problem nodes node b is running but is unreachable from a and from this machine"}},
-		"selling port closed": {func(o *observations) { o.nodes[1].dataPortErr = refused }, []string{"warning nodes the data port of node b"}},
+		"data port closed": {func(o *observations) { o.nodes[1].dataPortErr = refused }, []string{"warning nodes the data port of node b"}},
 		"lag": {func(o *observations) { o.cluster.Shards[0].Replicas[1].AppliedIndex = 100 },
 			[]string{"warning replicas Sales continue, but node b is too far behind to take over from another node: it has 8900 unapplied log entries"}},
 		"rebuilt": {func(o *observations) {
@@ -172,19 +173,19 @@ func TestChecks(t *testing.T) {
 				}
 			}
 			if len(wrong) != len(tc.want) {
-				t.Fatalf("%+v, want %q", wrong, tc.want)
+				t.Fatalf("got the findings %+v, want %q", wrong, tc.want)
 			}
 			for i, f := range wrong {
 				if got := f.Level + " " + f.Check + " " + f.Message; !strings.HasPrefix(got, tc.want[i]) || f.Action == "" {
-					t.Errorf("%q, want %q and what to do", got, tc.want[i])
+					t.Errorf("got the finding %q, want %q with an action", got, tc.want[i])
 				}
 			}
 		})
 	}
 }
 
-// TestNodeChecksRequireResponses: without answers nothing is said to be well, and with some how
-// many there were.
+// TestNodeChecksRequireResponses checks that a node check does not pass if no node responded. If only some nodes
+// responded, the finding must say how many.
 func TestNodeChecksRequireResponses(t *testing.T) {
 	o := healthyObservations(t)
 	claims := func() (all string) {
@@ -195,17 +196,17 @@ func TestNodeChecksRequireResponses(t *testing.T) {
 	}
 	o.nodes[0] = nodeReport{Node: o.nodes[0].Node, adminPortErr: os.ErrDeadlineExceeded}
 	if all := claims(); !strings.Contains(all, "clocks are in sync (2 of 3 nodes responded)") {
-		t.Errorf("with two answers: %s", all)
+		t.Errorf("with two responses the findings are %s, want the number of responding nodes", all)
 	}
 	for i := range o.nodes {
 		o.nodes[i] = nodeReport{Node: o.nodes[i].Node, adminPortErr: os.ErrDeadlineExceeded}
 	}
 	if all := claims(); strings.Contains(all, "clocks") {
-		t.Errorf("without answers: %s", all)
+		t.Errorf("without responses the findings are %s, want nothing about clocks", all)
 	}
 }
 
-// TestDoctorWhileNodesHang asks a node that answers nothing, and one that does not exist.
+// TestDoctorWhileNodesHang examines one URL that never responds and one where nothing listens.
 func TestDoctorWhileNodesHang(t *testing.T) {
 	hangs := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer hangs.Close()
@@ -213,6 +214,6 @@ func TestDoctorWhileNodesHang(t *testing.T) {
 	defer cancel()
 	found := Examine(ctx, http.DefaultClient, []string{hangs.URL, "http://127.0.0.1:1"}, "")
 	if len(found) < 2 || found[0].Level != LevelProblem || !strings.Contains(found[0].Message, hangs.URL+": no response within") || found[1].Level != LevelProblem {
-		t.Errorf("%+v", found)
+		t.Errorf("Examine returned %+v, want a problem for each URL, starting with the timeout", found)
 	}
 }

@@ -20,17 +20,18 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// machineInfo is what doctor sees of the machine that it runs on. What is 0 is not known.
+// machineInfo describes the machine that doctor runs on. A zero value in a field means that it is unknown.
 type machineInfo struct {
-	memoryBytes, freeMemoryBytes uint64 // bytes
-	dataDir                      string // "": none was given
-	diskBytes, freeDiskBytes     uint64 // bytes, of the data directory's file system
+	memoryBytes, freeMemoryBytes uint64
+	dataDir                      string // Empty without --data-dir.
+	diskBytes, freeDiskBytes     uint64 // These describe the file system of dataDir.
 	fsyncLatency                 time.Duration
-	dataDirErr                   error // why the data directory could not be looked at
-	fault                        *shardrpc.Fault
+	dataDirErr                   error           // Why dataDir could not be examined, or nil.
+	fault                        *shardrpc.Fault // The fatal error that a node recorded in dataDir, or nil.
 }
 
-// examineMachine looks at the machine and at the disk of dataDir, if that is not "".
+// examineMachine measures this machine's memory. If dataDir is not empty, it also measures the free space and the
+// fsync latency of that directory's disk.
 func examineMachine(ctx context.Context, dataDir string) machineInfo {
 	m := machineInfo{dataDir: dataDir}
 	m.memoryBytes, m.freeMemoryBytes = readMemorySize()
@@ -49,7 +50,7 @@ func examineMachine(ctx context.Context, dataDir string) machineInfo {
 		error
 	}
 	measured := make(chan result, 1)
-	go func() { // until the disk answers, or the process ends
+	go func() { // If the disk hangs, this goroutine runs until the process ends.
 		took, err := measureFsyncLatency(dataDir)
 		measured <- result{took, err}
 	}()
@@ -65,12 +66,12 @@ func examineMachine(ctx context.Context, dataDir string) machineInfo {
 }
 
 const (
-	fsyncSamples     = 25 // enough for a median, and short on a slow disk
+	fsyncSamples     = 25 // Enough for a median, and few enough for a slow disk.
 	fsyncSampleBytes = 4096
 )
 
-// measureFsyncLatency gives the median time of synced writes, made as the log makes them: into a file
-// that has its size already.
+// measureFsyncLatency returns the median time of a small write and its fsync in dir. Like the write-ahead log, it
+// writes to a preallocated file.
 func measureFsyncLatency(dir string) (took time.Duration, err error) {
 	tmp, err := os.CreateTemp(dir, "stockade-doctor-*.tmp")
 	if err != nil {
@@ -99,8 +100,8 @@ func measureFsyncLatency(dir string) (took time.Duration, err error) {
 	return times[len(times)/2], nil
 }
 
-// readMemorySize gives the machine's memory and what of it is left, or the container's if that may use
-// less; zeros where the system does not tell.
+// readMemorySize returns the total and the available memory of the machine in bytes. If a cgroup has a lower limit,
+// it returns the values of the cgroup. It returns zeros if the system does not report them.
 func readMemorySize() (total, free uint64) {
 	if machine, err := mem.VirtualMemory(); err == nil {
 		total, free = machine.Total, machine.Available
@@ -113,14 +114,14 @@ func readMemorySize() (total, free uint64) {
 	return total, free
 }
 
-// readNumber reads a file that is one number; 0 if it is not.
+// readNumber returns the number in a file. It returns 0 if the file is missing or does not contain a number.
 func readNumber(path string) uint64 {
 	text, _ := os.ReadFile(path)
 	n, _ := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
 	return n
 }
 
-// readNamedNumbers reads a file with a name and a number on each line.
+// readNamedNumbers parses a file that has a name and a number on each line, such as a cgroup's memory.stat.
 func readNamedNumbers(path string) map[string]uint64 {
 	text, _ := os.ReadFile(path)
 	numbers := make(map[string]uint64)

@@ -1,4 +1,5 @@
-// Package inspect reads what is on a node's disk or in a backup, and finds out whether it is whole.
+// Package inspect implements "stockade inspect". It reads a node's data directory, a write-ahead log segment, a
+// snapshot or a backup, and checks its integrity without modifying it.
 package inspect
 
 import (
@@ -26,7 +27,7 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// Contents is what was found at a path. Each kind of path has some of these parts.
+// Contents is the result of inspecting a path. Which fields are set depends on the kind of path.
 type Contents struct {
 	Node      *Node      `json:"node,omitempty"`
 	Shards    []Shard    `json:"shards,omitempty"`
@@ -35,57 +36,65 @@ type Contents struct {
 	Snapshots []Snapshot `json:"snapshots,omitempty"`
 	Backup    *Backup    `json:"backup,omitempty"`
 	SKUs      []SKU      `json:"skus,omitempty"`
-	Damage    []string   `json:"damage,omitempty"` // what, where, and what to do
+	Damage    []string   `json:"damage,omitempty"` // Each message names the corrupt data and says what to do.
 }
 
+// Node describes the node that owns a data directory.
 type Node struct {
-	ID          string         `json:"id"`
-	Incarnation string         `json:"incarnation"` // its beginning
+	ID string `json:"id"`
+	// A prefix of the ID that distinguishes this data directory from earlier ones of the same node.
+	Incarnation string         `json:"incarnation"`
 	Created     api.Time       `json:"created"`
-	Process     string         `json:"process,omitempty"` // that uses the directory now
-	Removed     string         `json:"removed,omitempty"` // why it is no member of the cluster any more
-	Cluster     *clusterOnDisk `json:"cluster"`           // null until it has formed
+	Process     string         `json:"process,omitempty"` // The ID of the process that is using the directory.
+	Removed     string         `json:"removed,omitempty"` // Why the node is no longer a cluster member.
+	Cluster     *clusterOnDisk `json:"cluster"`           // Nil until the cluster has formed.
 }
 
+// clusterOnDisk is the cluster configuration that is stored in a data directory.
 type clusterOnDisk struct {
 	ID               string   `json:"id"`
-	Format           int      `json:"format"` // that its nodes write
+	Format           int      `json:"format"` // The format version that the nodes write.
 	Formed           api.Time `json:"formed"`
 	Shards           int      `json:"shards"`
 	Replicas         int      `json:"replicas"`
 	RetentionSeconds int64    `json:"retention_seconds"`
-	Members          []string `json:"members"` // ID=ADDR
+	Members          []string `json:"members"` // Each member has the form ID=ADDR.
 }
 
+// Shard summarizes the Raft state of one shard in the write-ahead log.
 type Shard struct {
 	Shard int `json:"shard"`
 	wal.Held
 }
 
+// Segment describes one segment file of the write-ahead log.
 type Segment struct {
 	Path  string `json:"path"`
-	Spare bool   `json:"spare,omitempty"` // nothing in it counts any more
+	Spare bool   `json:"spare,omitempty"` // True if the log does not use any data in this file.
 	wal.Segment
 }
 
+// Entry describes one Raft log entry in a segment.
 type Entry struct {
 	Shard    int            `json:"shard"`
 	Index    uint64         `json:"index"`
 	Term     uint64         `json:"term"`
 	Type     string         `json:"type"`
-	Commands map[string]int `json:"commands,omitempty"` // by kind
+	Commands map[string]int `json:"commands,omitempty"` // The number of commands of each kind.
 }
 
+// Snapshot describes a snapshot file of one shard.
 type Snapshot struct {
 	Path    string    `json:"path"`
 	Shard   int       `json:"shard"`
 	Cluster string    `json:"cluster_id"`
-	Index   uint64    `json:"index"` // of the last entry in it
+	Index   uint64    `json:"index"` // The index of the last log entry that the snapshot includes.
 	Term    uint64    `json:"term"`
 	Size    int64     `json:"size"`
 	Written time.Time `json:"written"`
 }
 
+// SKU holds the stock levels of one SKU in a snapshot or backup.
 type SKU struct {
 	SKU         string `json:"sku"`
 	Available   int64  `json:"available"`
@@ -95,7 +104,9 @@ type SKU struct {
 	SafetyStock int64  `json:"safety_stock"`
 }
 
-// Read reads what is at a path. An error means that it could not; damage is in the answer.
+// Read inspects the data directory, log segment, snapshot or backup at path. With listEntries, the result lists the
+// entries of a segment. With listSKUs, it lists the SKUs of a snapshot or backup. Read reports corrupt data in
+// Contents.Damage, and returns an error only if it cannot inspect the path.
 func Read(path string, listEntries, listSKUs bool) (*Contents, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -113,7 +124,7 @@ func Read(path string, listEntries, listSKUs bool) (*Contents, error) {
 	return x, err
 }
 
-// readBackupOrSnapshot reads a backup or a snapshot.
+// readBackupOrSnapshot inspects a file as a backup if it starts like one, and otherwise as a snapshot.
 func (c *Contents) readBackupOrSnapshot(path string, listSKUs bool) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -121,7 +132,7 @@ func (c *Contents) readBackupOrSnapshot(path string, listSKUs bool) error {
 	}
 	defer func() { _ = f.Close() }()
 	b := bufio.NewReader(f)
-	if magic, _ := b.Peek(8); !raftfsm.IsBackup(magic) { // nor is a shorter file one
+	if magic, _ := b.Peek(8); !raftfsm.IsBackup(magic) { // A file that is too short for Peek is not a backup.
 		return c.readSnapshot(path, listSKUs)
 	}
 	var visitShard func(*ledger.State)
@@ -141,7 +152,7 @@ func (c *Contents) readBackupOrSnapshot(path string, listSKUs bool) error {
 	return nil
 }
 
-// recordDamage notes damage, and gives back other errors.
+// recordDamage adds err to c.Damage and returns nil if err reports corrupt data. It returns other errors unchanged.
 func (c *Contents) recordDamage(err error) error {
 	var damage *wal.DamageError
 	if errors.As(err, &damage) {
@@ -165,12 +176,20 @@ func (c *Contents) readDataDir(dir string) error {
 		c.Node.Removed = err.Error()
 	}
 	if cluster := found.Cluster; cluster != nil {
-		c.Node.Cluster = &clusterOnDisk{ID: cluster.ID, Format: int(cluster.Format), Formed: api.TimeOf(cluster.Formed), Shards: cluster.Shards, Replicas: cluster.Replicas, RetentionSeconds: int64(cluster.Retention().Seconds())}
+		c.Node.Cluster = &clusterOnDisk{
+			ID:               cluster.ID,
+			Format:           int(cluster.Format),
+			Formed:           api.TimeOf(cluster.Formed),
+			Shards:           cluster.Shards,
+			Replicas:         cluster.Replicas,
+			RetentionSeconds: int64(cluster.Retention().Seconds()),
+		}
 		for _, p := range cluster.Peers(nil) {
 			c.Node.Cluster.Members = append(c.Node.Cluster.Members, p.String())
 		}
 	}
-	if c.Node.Process, err = clusterconfig.User(dir); err != nil {
+	c.Node.Process, err = clusterconfig.User(dir)
+	if err != nil {
 		return err
 	}
 	if c.Node.Process == "" {
@@ -186,10 +205,10 @@ func (c *Contents) readDataDir(dir string) error {
 	return nil
 }
 
-// readWAL reads the log of all replicas.
+// readWAL inspects the write-ahead log that all replicas of a node share.
 func (c *Contents) readWAL(dir string, shards int) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-		return nil // it is made, or made anew, when the node starts
+		return nil // The node creates a missing log when it starts.
 	}
 	r, err := wal.OpenReader(dir, shards)
 	if err := c.recordDamage(err); err != nil {
@@ -207,13 +226,15 @@ func (c *Contents) readWAL(dir string, shards int) error {
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.log"))
 	for _, path := range files {
-		s, _ := wal.ReadSegment(path, func(int, *raft.Log) {}) // what is damaged of those that count was found above
+		// OpenReader has already reported any corruption in the segments that are in use.
+		s, _ := wal.ReadSegment(path, func(int, *raft.Log) {})
 		c.Segments = append(c.Segments, Segment{path, r.Held != nil && !slices.Contains(r.Segments, path), s})
 	}
 	return err
 }
 
-// readReplicaSnapshots reads the snapshots of a shard.
+// readReplicaSnapshots verifies the snapshots of one shard's replica, and checks that the log continues where the
+// newest snapshot ends.
 func (c *Contents) readReplicaSnapshots(dir string, shard int) error {
 	found, err := snapshots.Find(dir)
 	for _, s := range found {
@@ -222,7 +243,7 @@ func (c *Contents) readReplicaSnapshots(dir string, shard int) error {
 			err = c.readSnapshot(s.State, false)
 		}
 		if errors.Is(err, fs.ErrNotExist) && c.Node.Process != "" {
-			continue // the node has removed it meanwhile
+			continue // The running node has deleted the snapshot in the meantime.
 		}
 		if err := c.recordDamage(err); err != nil {
 			return err
@@ -234,7 +255,7 @@ func (c *Contents) readReplicaSnapshots(dir string, shard int) error {
 			if len(found) > 0 {
 				newest = found[0].Last
 			}
-			_ = c.recordDamage(snapshots.CheckGap(dir, s.First, s.Last, newest)) // it has no other errors
+			_ = c.recordDamage(snapshots.CheckGap(dir, s.First, s.Last, newest)) // CheckGap reports only corruption.
 		}
 	}
 	return err
@@ -268,7 +289,8 @@ func (c *Contents) addEntry(shard int, l *raft.Log) {
 	}
 	if e.Type == "commands" {
 		var err error
-		if e.Commands, err = countCommands(l.Data); err != nil {
+		e.Commands, err = countCommands(l.Data)
+		if err != nil {
 			c.Damage = append(c.Damage, fmt.Sprintf("entry %d of shard %d: %v", l.Index, shard, err))
 		}
 	}
@@ -316,7 +338,13 @@ func (c *Contents) readSnapshot(path string, listSKUs bool) error {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	c.Snapshots = append(c.Snapshots, Snapshot{
-		Path: path, Shard: int(h.Shard), Cluster: h.ClusterID, Index: h.Index, Term: h.Term, Size: info.Size(), Written: info.ModTime().UTC(),
+		Path:    path,
+		Shard:   int(h.Shard),
+		Cluster: h.ClusterID,
+		Index:   h.Index,
+		Term:    h.Term,
+		Size:    info.Size(),
+		Written: info.ModTime().UTC(),
 	})
 	if state != nil {
 		all := make(stockBySKU)
@@ -326,10 +354,11 @@ func (c *Contents) readSnapshot(path string, listSKUs bool) error {
 	return nil
 }
 
-// stockBySKU are those of each SKU in some shards.
+// stockBySKU holds the stock levels of each SKU, summed over one or more shards.
 type stockBySKU map[string]SKU
 
-// addShard adds those of a shard. inTransit tells how many are on their way to other shards.
+// addShard adds the stock levels of one shard to the totals. inTransit returns a bucket's contribution to the units
+// that are being transferred between shards.
 func (u stockBySKU) addShard(state *ledger.State, inTransit func(*allocator.BucketReport) allocator.Quantity) {
 	for _, sku := range state.SKUs() {
 		b, s := state.Bucket(sku), u[string(sku)]
@@ -347,7 +376,7 @@ func (u stockBySKU) sorted() []SKU {
 	return slices.SortedFunc(maps.Values(u), func(a, b SKU) int { return cmp.Compare(a.SKU, b.SKU) })
 }
 
-// unitsInOutbox are the units that one shard has sent, as far as it knows.
+// unitsInOutbox returns the units that a bucket has sent to other shards without an acknowledgment so far.
 func unitsInOutbox(b *allocator.BucketReport) (sum allocator.Quantity) {
 	for _, t := range b.Outbox {
 		sum += t.Quantity
@@ -355,7 +384,8 @@ func unitsInOutbox(b *allocator.BucketReport) (sum allocator.Quantity) {
 	return sum
 }
 
-// netUnitsSent adds up to the units in transit when all shards are added.
+// netUnitsSent returns the units that a bucket has sent minus those that it has received. The sum over all shards
+// is the number of units in transit.
 func netUnitsSent(b *allocator.BucketReport) (sum allocator.Quantity) {
 	for _, f := range b.Flows {
 		sum += f.Sent - f.Received
@@ -363,7 +393,7 @@ func netUnitsSent(b *allocator.BucketReport) (sum allocator.Quantity) {
 	return sum
 }
 
-// Backup is what a backup says of itself, without its secret.
+// Backup summarizes a backup. It omits the cluster's hash secret, which the backup contains.
 type Backup struct {
 	ClusterID string    `json:"cluster_id"`
 	TakenAt   time.Time `json:"taken_at"`
@@ -373,6 +403,7 @@ type Backup struct {
 	raftfsm.BackupTotals
 }
 
+// SummarizeBackup builds the summary of a backup from its header and the totals of its verification.
 func BackupOf(h *raftfsm.BackupHeader, all raftfsm.BackupTotals) *Backup {
 	return &Backup{
 		ClusterID: h.ClusterID, TakenAt: h.Taken, Version: h.Version, Shards: len(h.Shards),

@@ -7,15 +7,16 @@ import (
 	"path/filepath"
 )
 
-// Addresses are where a process listens; --addr-file has them as JSON.
+// Addresses holds the listen addresses of a node or router. It is the JSON content of --addr-file.
 type Addresses struct {
 	HTTP   string `json:"http"`
 	Ops    string `json:"ops"`
-	Peer   string `json:"peer,omitempty"`   // a router has none
-	Gossip string `json:"gossip,omitempty"` // empty when gossip is off
+	Peer   string `json:"peer,omitempty"`   // Empty for a standalone router.
+	Gossip string `json:"gossip,omitempty"` // Empty when gossip is off.
 }
 
-// writeFile replaces the file atomically: no reader sees half of it.
+// writeFile writes the addresses to path as JSON. It replaces the file atomically, so that no reader sees a partial
+// file.
 func (a Addresses) writeFile(path string) error {
 	encoded, err := json.Marshal(a)
 	if err != nil {
@@ -25,7 +26,7 @@ func (a Addresses) writeFile(path string) error {
 	if err != nil {
 		return fmt.Errorf("write the address file (--addr-file): %w", err)
 	}
-	defer func() { _ = os.Remove(f.Name()) }() // fails after the rename
+	defer func() { _ = os.Remove(f.Name()) }() // This fails harmlessly after the rename.
 	_, err = f.Write(append(encoded, '\n'))
 	if closeErr := f.Close(); err == nil {
 		err = closeErr

@@ -18,22 +18,22 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// backend is what the router of a service works with.
+// backend holds the components that a service's router and HTTP API depend on.
 type backend struct {
 	dispatcher *shardrpc.Dispatcher
 	levels     *levels.Table
 	members    router.Members
 	traces     *trace.Exporter
 
-	// A router alone has none of these:
+	// The remaining fields are set only on a node, not on a standalone router.
 	self           shardrpc.NodeID
 	node           shardrpc.Node
 	backups        httpapi.Backups
-	onSecretChange func(renew func(context.Context) error) // has renew called when the hash secret has changed
+	onSecretChange func(callback func(context.Context) error) // Registers a callback for a new hash secret.
 	busySKUs       func() []allocator.SKU
 }
 
-// nodes are all nodes of the cluster.
+// nodes returns a client for each node of the cluster.
 func (b *backend) nodes() map[shardrpc.NodeID]shardrpc.Node {
 	all := make(map[shardrpc.NodeID]shardrpc.Node)
 	for _, id := range b.dispatcher.Directory().Members() {
@@ -44,7 +44,8 @@ func (b *backend) nodes() map[shardrpc.NodeID]shardrpc.Node {
 	return all
 }
 
-// historyNodes are the nodes that keep a history. Those of an older version can't.
+// historyNodes returns the nodes that store the sales history. In a cluster with an older format, other nodes may
+// not support the sales history, so it returns only the local node, if there is one.
 func (b *backend) historyNodes() map[shardrpc.NodeID]shardrpc.Node {
 	if b.members.Cluster().Format >= firstHistoryFormat {
 		return b.nodes()
@@ -64,19 +65,30 @@ func (b *backend) zones() map[shardrpc.NodeID]string {
 	return zones
 }
 
-// firstHistoryFormat is the format since which nodes keep a history.
+// firstHistoryFormat is the first format version in which every node stores the sales history.
 const firstHistoryFormat = 4
 
-// startAPI puts the router and the API before a backend and opens the gates.
+// startAPI creates the router and the HTTP handlers on top of a backend, and opens both readiness gates.
 func (s *Service) startAPI(b backend) error {
 	shards := b.members.Cluster().Shards
-	s.health = &health{acceptsPlain: s.security.certs.Plain(), shardCount: shards, self: b.self, node: b.node, directory: b.dispatcher.Directory()}
-	a := &apiStack{Service: s, backend: b, routerMetrics: router.NewMetrics(s.Metrics), httpMetrics: httpapi.NewMetrics(s.Metrics)}
+	s.health = &health{
+		acceptsPlain: s.security.certs.Plain(),
+		shardCount:   shards,
+		self:         b.self,
+		node:         b.node,
+		directory:    b.dispatcher.Directory(),
+	}
+	a := &apiStack{
+		Service:       s,
+		backend:       b,
+		routerMetrics: router.NewMetrics(s.Metrics),
+		httpMetrics:   httpapi.NewMetrics(s.Metrics),
+	}
 	a.consoleWatch = &console.Watch{Nodes: a.nodes}
 	if b.node == nil {
 		a.consoleWatch.Own = &s.consoleRecorder
 	}
-	// Who has a certificate of the cluster needs no token, and makes the first.
+	// With TLS only, a client that has a cluster certificate needs no token, and can create the first one.
 	a.access = access.New(b.members.Cluster, s.security.certs != nil && !s.security.certs.Plain())
 	s.history = history.NewRecorder(history.Config{
 		Self: cmp.Or(string(b.self), s.Addresses.HTTP), Shards: shards, Nodes: a.historyNodes, Zones: a.zones,
@@ -89,12 +101,20 @@ func (s *Service) startAPI(b backend) error {
 	if err := a.replaceRouter(context.Background()); err != nil {
 		return err
 	}
-	s.Metrics.MustRegister(newClusterCollector(s.health, func(ctx context.Context) (api.Cluster, error) { return a.router.Load().Nodes(ctx) }))
-	go s.consoleRecorder.Run(console.Source{Requests: a.httpMetrics.Reservations, Durations: a.httpMetrics.Durations, Busy: b.busySKUs, Stock: a.readStock}, s.stopping)
+	readCluster := func(ctx context.Context) (api.Cluster, error) { return a.router.Load().Nodes(ctx) }
+	s.Metrics.MustRegister(newClusterCollector(s.health, readCluster))
+	source := console.Source{
+		Requests:  a.httpMetrics.Reservations,
+		Durations: a.httpMetrics.Durations,
+		Busy:      b.busySKUs,
+		Stock:     a.readStock,
+	}
+	go s.consoleRecorder.Run(source, s.stopping)
 	return nil
 }
 
-// apiStack is the router and the API before a backend.
+// apiStack is the router and the HTTP handlers that a service runs on top of its backend. The router and the
+// handlers are replaced when the cluster's hash secret changes, as in a restore.
 type apiStack struct {
 	*Service
 	backend
@@ -103,24 +123,36 @@ type apiStack struct {
 	consoleWatch  *console.Watch
 	access        *access.Control
 
-	mu     sync.Mutex // one renewal at a time
+	mu     sync.Mutex // Serializes replaceRouter.
 	router atomic.Pointer[router.Router]
 }
 
-// readStock looks at a SKU for the recorder.
+// readStock reads a SKU's stock through the current router, for the console's recorder.
 func (a *apiStack) readStock(ctx context.Context, sku string, strong bool) (router.Stock, error) {
 	return a.router.Load().Stock(ctx, sku, strong)
 }
 
-// replaceRouter opens the gates to a router with the current hash secret, and waits until the one before
-// has no request in flight.
+// replaceRouter creates a router with the cluster's current hash secret, and directs both HTTP ports to it. It then
+// waits until the previous router has no requests in flight.
 func (a *apiStack) replaceRouter(ctx context.Context) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	r := router.New(router.Config{Members: a.members, Dispatcher: a.dispatcher, Levels: a.levels, Metrics: a.routerMetrics})
 	data, ops := httpapi.New(httpapi.Config{
-		Router: r, Metrics: a.httpMetrics, Log: a.log, Plain: a.security.certs.Plain(), Access: a.access, Traces: a.traces, History: a.history, Ending: a.stopping,
-		Health: a.health, MetricsPage: metricsHandler(withClusterLabel(a.Metrics, a.members.Cluster().ID), a.log), Backups: a.backups, Node: a.self, Watch: a.consoleWatch, Demo: a.Demo,
+		Router:      r,
+		Metrics:     a.httpMetrics,
+		Log:         a.log,
+		Plain:       a.security.certs.Plain(),
+		Access:      a.access,
+		Traces:      a.traces,
+		History:     a.history,
+		Ending:      a.stopping,
+		Health:      a.health,
+		MetricsPage: metricsHandler(withClusterLabel(a.Metrics, a.members.Cluster().ID), a.log),
+		Backups:     a.backups,
+		Node:        a.self,
+		Watch:       a.consoleWatch,
+		Demo:        a.Demo,
 	})
 	a.data.gate.open(data)
 	a.ops.gate.open(ops)

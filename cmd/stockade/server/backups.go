@@ -14,7 +14,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// nodeBackups give the administration API what a node can do for its cluster.
+// nodeBackups implements httpapi.Backups with the backup and restore operations of a node.
 type nodeBackups struct{ node *shard.Node }
 
 // Backup implements httpapi.Backups.
@@ -31,7 +31,7 @@ func (b nodeBackups) Restore(ctx context.Context, r io.Reader) (api.Restored, er
 	}, toBackupProblem(err)
 }
 
-// toBackupProblem is an error of a node as the API has it.
+// toBackupProblem converts a node's backup or restore error to the corresponding API error. It returns nil for nil.
 func toBackupProblem(err error) error {
 	code := problems.BackupIncomplete
 	var halfRestored *backup.HalfRestoredError

@@ -10,19 +10,21 @@ import (
 )
 
 const (
-	// cpuSampleInterval is how often the CPU time used is measured, and so how long a burst may be
-	// limited to one processor.
+	// cpuSampleInterval is how often CPU usage is measured. It is also how long a burst of load may be limited to
+	// one core.
 	cpuSampleInterval = 100 * time.Millisecond
-	// busyCPUPercent is the load, in percent of one processor, from which all are used.
+	// busyCPUPercent is the CPU usage, in percent of one core, at which the process switches to all cores.
 	busyCPUPercent = 90
-	// scaleDownDelay is how long the load must stay below that to return to one.
+	// scaleDownDelay is how long CPU usage must stay below busyCPUPercent before the process returns to one core.
 	scaleDownDelay = time.Second
 )
 
-// tuneGOMAXPROCS sets GOMAXPROCS to 1 while one processor is enough, and back to all otherwise,
-// until ctx ends. A commit is a chain of goroutines that wake each other, and for each one Go also
-// wakes an idle processor for nothing: three nodes on two processors sold a quarter more without that. It
-// respects a GOMAXPROCS set by the user.
+// tuneGOMAXPROCS sets GOMAXPROCS to 1 while one core is enough, and to the default otherwise, until ctx is
+// canceled. It does nothing if the user has set GOMAXPROCS.
+//
+// A commit passes through a chain of goroutines that wake each other, and for each wakeup the Go scheduler also
+// wakes an idle core that finds no work. Avoiding that increased the throughput of three nodes on two cores by a
+// quarter.
 func tuneGOMAXPROCS(ctx context.Context) {
 	if os.Getenv("GOMAXPROCS") != "" || runtime.GOMAXPROCS(0) == 1 {
 		return
@@ -30,7 +32,9 @@ func tuneGOMAXPROCS(ctx context.Context) {
 	tick := time.NewTicker(cpuSampleInterval)
 	defer tick.Stop()
 	defer runtime.SetDefaultGOMAXPROCS()
-	tuner, lastSample, lastCPUTime := procsTuner{useAllCores: true}, time.Now(), platform.ProcessorTime()
+	tuner := procsTuner{useAllCores: true}
+	lastSample := time.Now()
+	lastCPUTime := platform.ProcessorTime()
 	for {
 		select {
 		case <-tick.C:
@@ -49,13 +53,13 @@ func tuneGOMAXPROCS(ctx context.Context) {
 	}
 }
 
-// procsTuner decides between one processor and all.
+// procsTuner decides from the measured CPU usage whether the process should use one core or all cores.
 type procsTuner struct {
 	useAllCores bool
-	lowLoadFor  time.Duration // how long one processor has been enough
+	lowLoadFor  time.Duration // How long one core has been enough.
 }
 
-// update takes the CPU time used in a period, and reports whether all has changed.
+// update records the CPU time that was used during elapsed, and reports whether useAllCores has changed.
 func (t *procsTuner) update(used, elapsed time.Duration) bool {
 	if used >= elapsed*busyCPUPercent/100 {
 		t.lowLoadFor = 0

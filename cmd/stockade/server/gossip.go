@@ -21,27 +21,27 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// gossipService is a service's part in the gossip: its settings and, once the cluster is known,
-// its membership. A nil gossip does nothing. Only the goroutine that starts and stops the
-// service uses it.
+// gossipService connects a node or router to the cluster's gossip. A nil *gossipService means that gossip is off,
+// and the methods that a Service calls accept a nil receiver. Only the goroutine that starts and stops the service
+// may use it.
 type gossipService struct {
 	settings   settings.Values
 	listenAddr string
-	keys       *gossip.Keys // nil: nothing is encrypted
+	keys       *gossip.Keys // Nil if gossip is not encrypted.
 
-	port      *gossip.Port       // nil until it is open
-	members   *gossip.Membership // nil until it is started
-	stop      context.CancelFunc // ends follow
+	port      *gossip.Port       // Nil until open is called.
+	members   *gossip.Membership // Nil until start is called.
+	stop      context.CancelFunc // Cancels ctx, which ends followMembership.
 	ctx       context.Context
 	followers sync.WaitGroup
 }
 
-// GossipKeys is the file beside certificates that encrypts the gossip.
+// GossipKeysFile is the name of the file in a certificate directory that holds the gossip encryption keys.
 const GossipKeys = "gossip-keys"
 
-// newGossipService reads the settings. def is where to listen if no address is set. It returns nil,
-// for no gossip, if then nobody could be found: no members are named, and def can't be
-// reached or known by others.
+// newGossipService creates a gossipService from the settings. It listens on defaultAddr unless --gossip is set. It
+// returns nil, which turns gossip off, if no member could be found: neither --gossip nor --join is set, and
+// defaultAddr is a loopback address or has a random port.
 func newGossipService(s settings.Values, defaultAddr string) (*gossipService, error) {
 	g := &gossipService{settings: s, listenAddr: s.Text("gossip")}
 	if g.listenAddr == "" {
@@ -66,8 +66,9 @@ func newGossipService(s settings.Values, defaultAddr string) (*gossipService, er
 	return g, nil
 }
 
-// gossipKeyFile is where the keys are; "" for none. While a cluster changes to TLS, those beside the
-// certificates are not used yet: members without keys would not understand the others.
+// gossipKeyFile returns the path of the gossip key file, or "" if gossip is not encrypted. With --accept-plain, it
+// ignores the file in the certificate directory, because members that have not migrated to TLS could not decrypt
+// the gossip.
 func gossipKeyFile(s settings.Values) string {
 	path := s.Text("gossip-key-file")
 	if path != "" || s.Text("certs") == "" || s.Yes("accept-plain") {
@@ -80,22 +81,23 @@ func gossipKeyFile(s settings.Values) string {
 	return path
 }
 
-// defaultGossipAddr is a node's default gossip address: one port above its peer port. So nodes
-// find each other by the list of initial nodes, even if no member is named or the named
-// ones are gone.
+// defaultGossipAddr returns a node's default gossip address, which is its peer port plus 1. Nodes can therefore
+// find each other from their peer addresses, even if --join is not set or its members are gone.
 func defaultGossipAddr(peer string) (string, error) { return PortAbove(peer, 1) }
 
-// open opens the port. Called long before start, it reports a port in use early.
+// open opens the gossip port. It is called long before start, so that a port conflict is reported early.
 func (g *gossipService) open(ctx context.Context) (err error) {
 	if g == nil {
 		return nil
 	}
-	if g.port, err = gossip.Listen(ctx, g.listenAddr); err != nil {
+	g.port, err = gossip.Listen(ctx, g.listenAddr)
+	if err != nil {
 		return listenError("gossip", g.listenAddr, err)
 	}
 	return nil
 }
 
+// start joins the gossip of a cluster and announces this member's metadata.
 func (g *gossipService) start(s *Service, cluster string, facts gossip.Facts, nodes func() map[string]string) error {
 	members, err := gossip.Start(gossip.Config{
 		Facts: facts, Cluster: cluster, Nodes: nodes, Port: g.port, Advertise: g.settings.Text("gossip-advertise"), Join: g.settings.List("join"),
@@ -107,7 +109,7 @@ func (g *gossipService) start(s *Service, cluster string, facts gossip.Facts, no
 	g.members = members
 	g.ctx, g.stop = context.WithCancel(context.Background())
 	s.Addresses.Gossip = members.Addr()
-	if g.keys != nil { // so that they can be rotated without restarts
+	if g.keys != nil { // Reloading allows key rotation without a restart.
 		go s.reloadPeriodically("gossip keys", func() ([]any, error) {
 			changed, err := g.keys.Reload(gossipKeyFile(g.settings))
 			if !changed {
@@ -119,8 +121,8 @@ func (g *gossipService) start(s *Service, cluster string, facts gossip.Facts, no
 	return members.Update(func(f *gossip.Facts) { f.Peer = fillUnspecifiedHost(f.Peer, members.Addr()) })
 }
 
-// fillUnspecifiedHost replaces an unspecified host such as 0.0.0.0 by the host of another address at
-// which others reach this machine.
+// fillUnspecifiedHost returns addr with the host of other if the host of addr is empty or unspecified, such as
+// 0.0.0.0. Otherwise, it returns addr unchanged.
 func fillUnspecifiedHost(addr, other string) string {
 	host, port, err := net.SplitHostPort(addr)
 	ip := net.ParseIP(host)
@@ -134,8 +136,8 @@ func fillUnspecifiedHost(addr, other string) string {
 	return net.JoinHostPort(reached, port)
 }
 
-// startForNode starts gossip for a node: it announces which shards the node leads, and tells
-// the node where the others are.
+// startForNode starts gossip for a node. Gossip announces which shards the node leads, and updates the node with
+// the addresses of the other nodes and the leaders of the shards.
 func (g *gossipService) startForNode(s *Service, node *shard.Node) error {
 	if g == nil {
 		return nil
@@ -149,11 +151,18 @@ func (g *gossipService) startForNode(s *Service, node *shard.Node) error {
 		return nodes
 	}
 	id := string(node.ID())
-	facts := gossip.Facts{ID: id, Role: gossip.Node, Incarnation: nodes()[id], Fingerprint: cluster.Settings(), Peer: s.Addresses.Peer}
+	facts := gossip.Facts{
+		ID:          id,
+		Role:        gossip.Node,
+		Incarnation: nodes()[id],
+		Fingerprint: cluster.Settings(),
+		Peer:        s.Addresses.Peer,
+	}
 	if err := g.start(s, cluster.ID, facts, nodes); err != nil {
 		return err
 	}
-	randomPorts := strings.HasSuffix(g.settings.Text("peer"), ":0") // then the others' ports are anywhere too
+	// If this node's peer port is random, the gossip ports of the other nodes cannot be derived either.
+	randomPorts := strings.HasSuffix(g.settings.Text("peer"), ":0")
 	for _, m := range cluster.Members {
 		if addr, err := defaultGossipAddr(m.Address); err == nil && !randomPorts && m.ID != node.ID() {
 			g.members.Meet(addr)
@@ -166,8 +175,8 @@ func (g *gossipService) startForNode(s *Service, node *shard.Node) error {
 	return nil
 }
 
-// startForRouter starts gossip for a router: it asks the named members which cluster this is, and
-// waits until it has found a node.
+// startForRouter starts gossip for a standalone router. It gets the cluster ID from the members in --join, and
+// waits until it has discovered a live node.
 func (g *gossipService) startForRouter(ctx context.Context, s *Service) error {
 	if g == nil {
 		return nil
@@ -198,7 +207,7 @@ func (g *gossipService) startForRouter(ctx context.Context, s *Service) error {
 	})
 }
 
-// findNodes asks the members that were named where nodes are.
+// findNodes asks the members in --join for the IDs and peer addresses of the cluster's nodes.
 func (g *gossipService) findNodes(ctx context.Context) ([]clusterconfig.Peer, error) {
 	found, err := gossip.FindNodes(ctx, g.settings.List("join"))
 	var nodes []clusterconfig.Peer
@@ -208,10 +217,10 @@ func (g *gossipService) findNodes(ctx context.Context) ([]clusterconfig.Peer, er
 	return nodes, err
 }
 
-// maxHostChars leaves room for the random part of a router's name.
+// maxHostChars limits the hostname in a generated router ID, to leave space for the random suffix.
 const maxHostChars = settings.MaxIDLen - 9
 
-// generateRouterID makes a unique name that begins with the host's.
+// generateRouterID returns a unique router ID that consists of the hostname and a random suffix.
 func generateRouterID() string {
 	host, _ := os.Hostname()
 	host = strings.Map(func(r rune) rune {
@@ -223,7 +232,7 @@ func generateRouterID() string {
 	return host[:min(len(host), maxHostChars)] + "-" + strings.ToLower(rand.Text()[:8])
 }
 
-// liveNodes lists the nodes that are alive.
+// liveNodes returns the nodes that gossip considers alive. It returns nil if gossip is off or has not started.
 func (g *gossipService) liveNodes() (known []clusterconfig.Peer) {
 	if g == nil || g.members == nil {
 		return nil
@@ -234,8 +243,8 @@ func (g *gossipService) liveNodes() (known []clusterconfig.Peer) {
 	return known
 }
 
-// followMembership keeps the directory up to date with who leads, and calls moved with the nodes'
-// addresses, until the service stops.
+// followMembership starts a goroutine that applies gossip updates until the service stops. The goroutine records
+// shard leaders in directory, and calls onAddress with the peer address of each live node.
 func (g *gossipService) followMembership(directory *shardrpc.Directory, onAddress func(id shardrpc.NodeID, addr string)) {
 	if g == nil {
 		return
@@ -249,7 +258,8 @@ func (g *gossipService) followMembership(directory *shardrpc.Directory, onAddres
 				onAddress(shardrpc.NodeID(m.ID), m.Peer)
 			}
 			for _, c := range view.Leaders {
-				if lastClaims[c.Shard] != c { // repeating it would bring back a leader that has failed since
+				// Apply each claim only once. Repeating a claim would restore a leader that has failed since.
+				if lastClaims[c.Shard] != c {
 					lastClaims[c.Shard] = c
 					directory.LearnTerm(allocator.ShardID(c.Shard), shardrpc.NodeID(c.Node), c.Term)
 				}
@@ -263,14 +273,14 @@ func (g *gossipService) followMembership(directory *shardrpc.Directory, onAddres
 	})
 }
 
-// Meet adds a member of the gossip to contact.
+// AddGossipPeer makes the service contact the gossip member at addr. It does nothing if gossip is off.
 func (s *Service) Meet(addr string) {
 	if s.gossip != nil {
 		s.gossip.members.Meet(addr)
 	}
 }
 
-// close leaves the gossip.
+// close leaves the gossip and closes the gossip port.
 func (g *gossipService) close() error {
 	switch {
 	case g == nil || g.port == nil:

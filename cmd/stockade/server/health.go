@@ -13,45 +13,46 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// maxElectionTime is longer than shards usually are without a leader: after that something is broken.
+// maxElectionTime is longer than a normal leader election. A shard that has no leader for longer has a real outage.
 const maxElectionTime = 10 * time.Second
 
-// leaderQueryTimeout bounds how long nodes are asked which shards they lead. Kubernetes waits a second for a probe.
+// leaderQueryTimeout limits how long a probe waits for nodes to report which shards they lead. It is shorter than
+// the one second that Kubernetes waits for a probe.
 const leaderQueryTimeout = 500 * time.Millisecond
 
-// health answers the probes of one process. It is safe for concurrent use.
+// health implements the liveness, startup and readiness probes of a node or router. It is safe for concurrent use.
 type health struct {
-	acceptsPlain bool // connections without TLS are accepted too
+	acceptsPlain bool // True if connections without TLS are accepted too.
 	shardCount   int
 	self         shardrpc.NodeID
-	node         shardrpc.Node // nil for a router alone
+	node         shardrpc.Node // Nil for a standalone router.
 	directory    *shardrpc.Directory
 
-	caughtUp           atomic.Bool // the replicas here have caught up since the start
-	behindLoadBalancer atomic.Bool // a load balancer goes by the answers
+	caughtUp           atomic.Bool // Set once the local replicas have caught up after the start.
+	behindLoadBalancer atomic.Bool // Set once a load balancer has probed /readyz.
 	stopping           atomic.Bool
 
 	mu            sync.Mutex
-	notReadySince map[allocator.ShardID]time.Time // made when needed: when a shard was first seen not ready
+	notReadySince map[allocator.ShardID]time.Time // When each shard was first seen not ready. Allocated lazily.
 }
 
-// Live implements httpapi.Health. A node that can't go on ends its process, so
-// there is no other fault that a restart would fix.
+// Live implements httpapi.Health. It always succeeds, because a node exits after a fatal error, and a restart would
+// not fix any other problem.
 func (h *health) Live() error { return nil }
 
-// Started implements httpapi.Health: health exists only once the start is over.
+// Started implements httpapi.Health. It always returns true, because the probes are served only after the start.
 func (h *health) Started() bool { return true }
 
-// Balanced implements httpapi.Health.
+// Balanced implements httpapi.Health. It records that a load balancer relies on this process's readiness.
 func (h *health) Balanced() { h.behindLoadBalancer.Store(true) }
 
-// Ready implements httpapi.Health. There are two questions:
-//
-//   - Should requests be sent here? Yes, as soon as the replicas here have caught up after the start, and
-//     as long as any shard can be used. A shard without a leader has none for other processes either: if
-//     they all said no, load balancers would have nobody left for the other shards.
-//   - With strict: is all well, so that after this process the next one may be restarted? Every shard must
-//     have a leader that can be reached, and the replicas here must be caught up and vote.
+// Ready implements httpapi.Health. It has two modes:
+//   - Without strict, it reports whether this process should receive requests. That is the case once the local
+//     replicas have caught up after the start, and as long as any shard is usable. A shard without a leader is
+//     unusable from every process. If that made all processes unready, load balancers could not reach the other
+//     shards either.
+//   - With strict, it reports whether a rolling restart may continue with the next process. Every shard must have a
+//     reachable leader, and the local replicas must be caught-up voters.
 func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 	local := h.localReplicas(ctx)
 	var hasLeader map[allocator.ShardID]bool
@@ -59,7 +60,9 @@ func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 		hasLeader = h.shardsWithLeader(ctx)
 	}
 	r := api.Readiness{AcceptsPlain: h.acceptsPlain}
-	anyUsable, allReady, caughtUp := false, true, true
+	anyUsable := false
+	allReady := true
+	caughtUp := true
 	for i := range h.shardCount {
 		id := allocator.ShardID(i)
 		missing, since := h.outageReason(id, local[id], hasLeader)
@@ -68,8 +71,9 @@ func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 			missing = replicaLagReason(local[id])
 		}
 		s := h.shardReadiness(id, missing, since)
-		anyUsable, allReady = anyUsable || !unusable, allReady && s.Ready
-		// Nobody knows when a shard without a majority comes back: a start does not wait for it.
+		anyUsable = anyUsable || !unusable
+		allReady = allReady && s.Ready
+		// A shard without a quorum may stay down indefinitely, so startup does not wait for it.
 		longOutage := unusable && time.Since(s.Since.Time()) > maxElectionTime
 		caughtUp = caughtUp && (s.Ready || local[id] == nil || longOutage)
 		r.Shards = append(r.Shards, s)
@@ -81,6 +85,8 @@ func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 	return r
 }
 
+// localReplicas returns the status of this node's replicas by shard. It returns nil for a standalone router, or if
+// the status is unavailable.
 func (h *health) localReplicas(ctx context.Context) map[allocator.ShardID]*shardrpc.ShardStatus {
 	if h.node == nil {
 		return nil
@@ -96,7 +102,8 @@ func (h *health) localReplicas(ctx context.Context) map[allocator.ShardID]*shard
 	return local
 }
 
-// shardsWithLeader asks the nodes which shards they lead.
+// shardsWithLeader queries all nodes, and returns the set of shards for which a node reports that it is the ready
+// leader.
 func (h *health) shardsWithLeader(ctx context.Context) map[allocator.ShardID]bool {
 	ctx, cancel := context.WithTimeout(ctx, leaderQueryTimeout)
 	defer cancel()
@@ -111,7 +118,8 @@ func (h *health) shardsWithLeader(ctx context.Context) map[allocator.ShardID]boo
 	return hasLeader
 }
 
-// shardReadiness says what a shard lacks, if anything, and since when. since is zero if that is not known.
+// shardReadiness builds the readiness entry of a shard. missing is the reason why the shard is not ready, or "" if
+// it is ready. If since is zero, the entry uses the time at which the shard was first seen not ready.
 func (h *health) shardReadiness(id allocator.ShardID, missing string, since time.Time) api.ShardReadiness {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -125,7 +133,8 @@ func (h *health) shardReadiness(id allocator.ShardID, missing string, since time
 	return api.ShardReadiness{Shard: int(id), Missing: missing, Since: api.TimeOf(since)}
 }
 
-// firstSeenNotReady is when a shard was first seen not ready. h.mu is held.
+// firstSeenNotReady returns when a shard was first seen not ready, and records the current time on the first call.
+// The caller must hold h.mu.
 func (h *health) firstSeenNotReady(id allocator.ShardID) time.Time {
 	if h.notReadySince == nil {
 		h.notReadySince = make(map[allocator.ShardID]time.Time)
@@ -136,10 +145,14 @@ func (h *health) firstSeenNotReady(id allocator.ShardID) time.Time {
 	return h.notReadySince[id]
 }
 
-// outageReason says why a shard can't be used from here, and since when if that is known; "": it can. own is the
-// replica here, nil when there is none. led are the shards that a node leads, or nil: then the directory is
-// believed, which may not have heard that a leader has lost its majority.
-func (h *health) outageReason(id allocator.ShardID, local *shardrpc.ShardStatus, hasLeader map[allocator.ShardID]bool) (string, time.Time) {
+// outageReason returns why a shard is unusable from this process, and since when if that is known. The reason is ""
+// if the shard is usable.
+//
+// local is the status of the local replica, or nil if there is none. hasLeader is the result of shardsWithLeader.
+// If hasLeader is nil, outageReason trusts the directory, which may not know yet that a leader has lost its quorum.
+func (h *health) outageReason(
+	id allocator.ShardID, local *shardrpc.ShardStatus, hasLeader map[allocator.ShardID]bool,
+) (string, time.Time) {
 	switch {
 	case local == nil:
 		leader, node, ok := h.directory.Leader(id)
@@ -152,9 +165,8 @@ func (h *health) outageReason(id allocator.ShardID, local *shardrpc.ShardStatus,
 		}
 		return fmt.Sprintf("the last known leader, node %s, is no longer the leader", leader), time.Time{}
 	case local.Leader == "":
-		// The directory may know of the same outage earlier, because a
-		// connection breaks before an election times out. Refused requests
-		// report its time too.
+		// The directory may have noticed the outage earlier, because a connection breaks before an election times
+		// out. Use the earlier time, which rejected requests report too.
 		since := local.LeaderSince
 		if _, failing := h.directory.Trouble(id); !failing.IsZero() && failing.Before(since) {
 			since = failing
@@ -171,8 +183,9 @@ func (h *health) outageReason(id allocator.ShardID, local *shardrpc.ShardStatus,
 	return "", time.Time{}
 }
 
-// leaderUnreachableReason says that a leader can't be reached, if so. Then it searches for a new one: an idle process
-// would not notice the change otherwise.
+// leaderUnreachableReason returns a reason and a start time if the connection to a leader is down, and ""
+// otherwise. If the connection is down, it also starts a search for a new leader, because an idle process would not
+// notice a failover otherwise.
 func (h *health) leaderUnreachableReason(leader shardrpc.NodeID, node shardrpc.Node) (string, time.Time) {
 	if c, remote := node.(interface{ Down() time.Time }); remote {
 		if since := c.Down(); !since.IsZero() {
@@ -183,7 +196,8 @@ func (h *health) leaderUnreachableReason(leader shardrpc.NodeID, node shardrpc.N
 	return "", time.Time{}
 }
 
-// replicaLagReason says what the replica here lacks of its shard; "": nothing, or there is none.
+// replicaLagReason returns why the local replica is not a caught-up voter. It returns "" if the replica is caught
+// up or local is nil.
 func replicaLagReason(local *shardrpc.ShardStatus) string {
 	if local == nil {
 		return ""

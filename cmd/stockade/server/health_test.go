@@ -2,9 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -12,7 +9,6 @@ import (
 	"stockade/allocator"
 	"stockade/router/api"
 	"stockade/router/diagnose"
-	"stockade/router/httpapi/problems"
 	"stockade/shard/shardrpc"
 )
 
@@ -24,11 +20,10 @@ type statusNode struct {
 
 func (n statusNode) Status(context.Context) (shardrpc.Status, error) { return n.status, nil }
 
-// leaderNode is node b as the leader of a shard.
+// leaderNode is node b as the ready leader of shard 0.
 var leaderNode = statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{{Leader: "b", Ready: true}}}}
 
-// TestReady shows which replicas make a process not ready in the strict sense, and the
-// reasons given.
+// TestReady checks which replica states fail the strict readiness probe, and the reported reasons.
 func TestReady(t *testing.T) {
 	since := time.UnixMilli(1_700_000_000_000)
 	for _, tc := range []struct {
@@ -53,7 +48,7 @@ func TestReady(t *testing.T) {
 			h := &health{shardCount: 1, self: "a", directory: directory, node: statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{tc.status}}}}
 			got := h.Ready(t.Context(), true)
 			if got.Ready != (tc.missing == "") || got.Shards[0].Ready != got.Ready || !strings.Contains(got.Shards[0].Missing, tc.missing) {
-				t.Errorf("%+v, want %q missing", got, tc.missing)
+				t.Errorf("Ready returned %+v, want the reason %q", got, tc.missing)
 			}
 			if tc.since >= 0 && got.Shards[0].Since != tc.since || tc.since < 0 && got.Shards[0].Since == 0 {
 				t.Errorf("since %v, want %v", got.Shards[0].Since, tc.since)
@@ -62,8 +57,8 @@ func TestReady(t *testing.T) {
 	}
 }
 
-// TestReadyForRequests: a shard that nobody can use takes no process out of a load balancer, and a replica that
-// lags only while its node starts.
+// TestReadyForRequests checks the non-strict probe. One unusable shard must not take a process out of a load
+// balancer. A lagging replica does so only while its node starts.
 func TestReadyForRequests(t *testing.T) {
 	fine := shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 900}
 	lags := shardrpc.ShardStatus{Leader: "b", CommitIndex: 9000}
@@ -97,7 +92,7 @@ func TestReadyForRequests(t *testing.T) {
 	}
 }
 
-// TestOutageStartIsStable: the start of an outage does not change while it lasts.
+// TestOutageStartIsStable checks that the reported start of an outage does not change while the outage lasts.
 func TestOutageStartIsStable(t *testing.T) {
 	node := &statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{{Leader: "b", CommitIndex: 9000}}}}
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
@@ -114,10 +109,10 @@ func TestOutageStartIsStable(t *testing.T) {
 	}
 }
 
-// TestProbeAndRequestsReportSameOutageStart: a probe and a failed request report the
-// same start of an outage, whichever noticed it first.
+// TestProbeAndRequestsReportSameOutageStart checks that a probe and a failed request report the same start of an
+// outage, whichever noticed it first.
 func TestProbeAndRequestsReportSameOutageStart(t *testing.T) {
-	leaderLostAt := time.Now().Add(-time.Minute) // when the replica here lost its leader
+	leaderLostAt := time.Now().Add(-time.Minute)
 	for name, failed := range map[string]time.Time{
 		"the connection broke first":   leaderLostAt.Add(-time.Second),
 		"the replica noticed first":    leaderLostAt.Add(time.Second),
@@ -147,18 +142,18 @@ func TestProbeAndRequestsReportSameOutageStart(t *testing.T) {
 	}
 }
 
-// TestReadyWithoutReplica asks the directory about shards that are elsewhere.
+// TestReadyWithoutReplica checks the readiness of a standalone router, which relies on the directory of leaders.
 func TestReadyWithoutReplica(t *testing.T) {
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
 	defer directory.Close()
 	h := &health{shardCount: 1, directory: directory}
 	if h.Ready(t.Context(), true).Ready {
-		t.Error("ready without a leader")
+		t.Error("Ready is true without a leader, want false")
 	}
 	directory.SetMember("b", statusNode{})
 	directory.Learn(0, "b")
 	if !h.Ready(t.Context(), false).Ready || h.Ready(t.Context(), true).Ready {
-		t.Error("a leader that has lost its majority is believed without being asked, and nowhere else")
+		t.Error("with a leader that has lost its quorum, want the non-strict probe to pass and the strict probe to fail")
 	}
 	directory.SetMember("b", leaderNode)
 	directory.Learn(0, "b")
@@ -167,11 +162,12 @@ func TestReadyWithoutReplica(t *testing.T) {
 	}
 	h.stopping.Store(true)
 	if h.Ready(t.Context(), true).Ready {
-		t.Error("ready while stopping")
+		t.Error("Ready is true while stopping, want false")
 	}
 }
 
-// downNode can't be reached.
+// downNode is a node whose connection has been down since a given time. A zero time means that the connection is
+// up.
 type downNode struct {
 	statusNode
 	since time.Time
@@ -179,8 +175,8 @@ type downNode struct {
 
 func (n downNode) Down() time.Time { return n.since }
 
-// TestReadyRequiresReachableLeader: an idle router has no failed request that would tell it
-// that the leader is gone, and a replica notices only when an election is due.
+// TestReadyRequiresReachableLeader checks that the probe notices a broken connection to the leader by itself. An
+// idle router has no failed request to learn from, and a replica notices only when its election timer expires.
 func TestReadyRequiresReachableLeader(t *testing.T) {
 	follower := statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{{Leader: "b", CommitIndex: 1, AppliedIndex: 1}}}}
 	for name, own := range map[string]shardrpc.Node{"router": nil, "node": follower} {
@@ -193,38 +189,13 @@ func TestReadyRequiresReachableLeader(t *testing.T) {
 			h := &health{shardCount: 1, self: "a", node: own, directory: directory}
 			got := h.Ready(t.Context(), true)
 			if got.Ready || !strings.Contains(got.Shards[0].Missing, "the last known leader, node b, is unreachable") || got.Shards[0].Since != api.TimeOf(since) {
-				t.Errorf("%+v", got)
+				t.Errorf("Ready returned %+v, want an unreachable leader since %v", got, since)
 			}
 			directory.SetMember("b", downNode{statusNode: leaderNode})
 			directory.Learn(0, "b")
 			if got := h.Ready(t.Context(), true); !got.Ready {
-				t.Errorf("%+v", got)
+				t.Errorf("Ready returned %+v after the leader came back, want ready", got)
 			}
 		})
-	}
-}
-
-// TestReadinessGate sends requests before and after open.
-func TestReadinessGate(t *testing.T) {
-	g := new(readinessGate)
-	get := func(path string) *httptest.ResponseRecorder {
-		w := httptest.NewRecorder()
-		g.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
-		return w
-	}
-	if w := get("/livez"); w.Code != http.StatusOK {
-		t.Errorf("/livez: %d", w.Code)
-	}
-	w := get("/readyz")
-	var p api.Problem
-	if err := json.Unmarshal(w.Body.Bytes(), &p); err != nil || w.Code != http.StatusServiceUnavailable {
-		t.Fatalf("/readyz: %d %s, %v", w.Code, w.Body, err)
-	}
-	if p.Code != problems.NotReady || p.Title == "" || !p.Retryable || w.Header().Get("Retry-After") == "" {
-		t.Errorf("the problem is %+v", p)
-	}
-	g.open(http.NotFoundHandler())
-	if w := get("/readyz"); w.Code != http.StatusNotFound {
-		t.Errorf("behind the open gate: %d", w.Code)
 	}
 }

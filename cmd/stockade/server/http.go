@@ -14,59 +14,70 @@ import (
 	"stockade/router/eventloop"
 )
 
-// Limits of both HTTP servers.
+// These limits apply to both the data port and the admin port.
 const (
-	// readHeaderTimeout ends connections that send their headers one byte at a
-	// time; ordinary clients need a round trip or two.
+	// readHeaderTimeout closes connections that send their headers very slowly. Ordinary clients need one or two
+	// round trips.
 	readHeaderTimeout = 5 * time.Second
-	// readTimeout bounds reading a whole request: 4 MiB, the largest body, at
-	// one Mbit/s.
+	// readTimeout limits reading a whole request. It allows for the largest body, 4 MiB, at 1 Mbit/s.
 	readTimeout = 35 * time.Second
-	// idleTimeout is longer than load balancers keep idle connections: mostly a
-	// minute, Google's ten. If the server closed first, a request could be sent into
-	// a closing connection and fail.
+	// idleTimeout is longer than the idle timeout of load balancers, which is usually one minute and is ten minutes
+	// on Google Cloud. If the server closed an idle connection first, a load balancer could send a request into the
+	// closing connection.
 	idleTimeout = 620 * time.Second
-	// maxHeaderBytes has room for the headers that the API knows and those that
-	// proxies add. The server allows 4 KiB more than this.
+	// maxHeaderBytes allows for the API's own headers and those that proxies add. net/http accepts 4 KiB more than
+	// this.
 	maxHeaderBytes = 16 << 10
 )
 
-// Limits in which the two servers differ.
+// These limits differ between the data port and the admin port.
 const (
-	// dataWriteTimeout is longer than the longest deadline of a request, 30 s.
+	// dataWriteTimeout is longer than the longest deadline that a request can have, which is 30 s.
 	dataWriteTimeout = 45 * time.Second
-	// opsWriteTimeout allows a profile of 30 s, and a page of SKUs over a slow
-	// line.
+	// opsWriteTimeout allows for a 30-second CPU profile, or for a page of SKUs over a slow link.
 	opsWriteTimeout = 90 * time.Second
-	// A connection costs 10 to 20 KiB. Clients beyond these wait to be accepted: there must be room
-	// for some that say nothing until their time is over.
+	// maxDataConns and maxOpsConns limit the open connections, each of which uses 10 to 20 KiB. Further clients
+	// wait to be accepted. The limits leave space for connections that stay silent until they time out.
 	maxDataConns = 16384
 	maxOpsConns  = 4096
 )
 
-// httpServer is one listening HTTP server. Its goroutines run from start until stop has
-// returned.
+// httpServer is the HTTP server of the data port or the admin port. Its goroutines run from start until stop
+// returns.
 type httpServer struct {
 	name     string
-	gate     *readinessGate // answers "not ready" until it is opened
+	gate     *readinessGate // Responds with "not ready" until the API exists.
 	server   eventloop.Server
 	listener net.Listener
-	failed   chan error // receives the error if serving ends before stop
+	failed   chan error // Receives the error if serving ends before stop is called.
 }
 
-// newDataServer makes the server of the data port.
+// newDataServer creates the server of the data port, which runs on event loops.
 func newDataServer(l net.Listener, sec *portSecurity) *httpServer {
 	g := new(readinessGate)
 	server := newServerWithLimits(g, dataWriteTimeout, sec.log)
 	const name = "http"
 	secure := func(l net.Listener) net.Listener { return sec.wrapHTTPListener(name, l) }
-	return &httpServer{name: name, gate: g, server: eventloop.New(server, maxDataConns, secure), listener: l, failed: make(chan error, 1)}
+	return &httpServer{
+		name:     name,
+		gate:     g,
+		server:   eventloop.New(server, maxDataConns, secure),
+		listener: l,
+		failed:   make(chan error, 1),
+	}
 }
 
+// newOpsServer creates the server of the admin port, which uses net/http.
 func newOpsServer(l net.Listener, sec *portSecurity) *httpServer {
 	g := new(readinessGate)
 	server := newServerWithLimits(g, opsWriteTimeout, sec.log)
-	return &httpServer{name: "ops", gate: g, server: server, listener: sec.wrapHTTPListener("ops", netutil.LimitListener(l, maxOpsConns)), failed: make(chan error, 1)}
+	return &httpServer{
+		name:     "ops",
+		gate:     g,
+		server:   server,
+		listener: sec.wrapHTTPListener("ops", netutil.LimitListener(l, maxOpsConns)),
+		failed:   make(chan error, 1),
+	}
 }
 
 func newServerWithLimits(h http.Handler, writeTimeout time.Duration, log *slog.Logger) *http.Server {
@@ -77,12 +88,12 @@ func newServerWithLimits(h http.Handler, writeTimeout time.Duration, log *slog.L
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
-		// The server itself only logs faults of single connections.
+		// net/http logs only errors of individual connections, so the debug level is enough.
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 }
 
-// start serves until stop is called. It returns at once.
+// start serves requests in the background until stop is called.
 func (s *httpServer) start() {
 	go func() {
 		if err := s.server.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
@@ -91,8 +102,8 @@ func (s *httpServer) start() {
 	}()
 }
 
-// stop accepts no more connections and waits for requests in flight until ctx
-// ends. Then it cuts them off: their clients can't know the outcome.
+// stop closes the listener and waits for the requests in flight. When ctx is canceled, it aborts the remaining
+// requests, whose outcome is then unknown to their clients.
 func (s *httpServer) stop(ctx context.Context) error {
 	err := s.server.Shutdown(ctx)
 	if err != nil {

@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// TestIdleConnectionsOutlastBalancers: who closes an idle connection first must be the load balancer, or it sends a
-// request into one that is closing. Google's keep them for ten minutes, which can't be changed.
+// TestIdleConnectionsOutlastBalancers checks that a load balancer closes an idle connection before the server does.
+// Otherwise, it could send a request into a closing connection. Google Cloud's idle timeout is fixed at ten
+// minutes.
 func TestIdleConnectionsOutlastBalancers(t *testing.T) {
 	if s := newServerWithLimits(nil, dataWriteTimeout, slog.New(slog.DiscardHandler)); s.IdleTimeout <= 10*time.Minute {
-		t.Errorf("idle connections are closed after %v", s.IdleTimeout)
+		t.Errorf("idle connections are closed after %v, want more than 10 minutes", s.IdleTimeout)
 	}
 }

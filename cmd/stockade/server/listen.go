@@ -14,7 +14,7 @@ import (
 	"stockade/internal/platform"
 )
 
-// listen opens a TCP listener for a setting; its error says what to do.
+// listen opens a TCP listener on addr. name is the setting that addr came from, for the error message.
 func listen(ctx context.Context, name, addr string) (net.Listener, error) {
 	var config net.ListenConfig
 	l, err := config.Listen(ctx, "tcp", addr)
@@ -24,6 +24,7 @@ func listen(ctx context.Context, name, addr string) (net.Listener, error) {
 	return l, nil
 }
 
+// listenError wraps the error from opening a port with advice on how to fix it.
 func listenError(name, addr string, err error) error {
 	advice := "check the address"
 	switch {
@@ -37,7 +38,7 @@ func listenError(name, addr string, err error) error {
 	return fmt.Errorf("cannot listen on %s (--%s): %s: %w", addr, name, advice, err)
 }
 
-// PortAbove adds by to the port of an address; port 0 stays 0.
+// AddToPort returns addr with delta added to its port. Port 0, which selects a random port, stays 0.
 func PortAbove(addr string, delta int) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -53,8 +54,9 @@ func PortAbove(addr string, delta int) (string, error) {
 	return net.JoinHostPort(host, strconv.Itoa(number)), nil
 }
 
-// advertisedAddr is where others reach a listener: at the host name that was wanted, because a certificate may have no
-// other; else at its address or, if that is all of this machine's, at the private one, as the gossip does.
+// advertisedAddr returns the address at which other machines reach a listener. If the configured address has a
+// hostname, it uses that name, because the certificate may cover no other. Otherwise, it uses listenAddr. If
+// listenAddr covers all interfaces, it uses the machine's private IP address, as gossip does.
 func advertisedAddr(listenAddr, configured string) (string, error) {
 	host, port, err := net.SplitHostPort(listenAddr)
 	if name, _, _ := net.SplitHostPort(configured); name != "" && net.ParseIP(name) == nil {
@@ -71,13 +73,13 @@ func advertisedAddr(listenAddr, configured string) (string, error) {
 		return "", fmt.Errorf("cannot find a local address to advertise in place of %s (set --http-advertise and --ops-advertise): %w", listenAddr, err)
 	}
 	if ip == "" {
-		ip = "127.0.0.1" // a machine without a network address is only reached locally
+		ip = "127.0.0.1" // A machine without a network address is only reachable locally.
 	}
 	return net.JoinHostPort(ip, port), nil
 }
 
-// checkExposure refuses addresses that other machines can reach, unless there are
-// certificates: everybody who reaches a port could sell and administer.
+// checkExposure returns an error if one of the named address settings is reachable from other machines, unless
+// --certs or --insecure is set. Without TLS, anyone who reaches a port could sell stock and administer the cluster.
 func checkExposure(s settings.Values, names ...string) error {
 	if s.Yes("insecure") || s.Text("certs") != "" {
 		return nil
@@ -91,8 +93,8 @@ func checkExposure(s settings.Values, names ...string) error {
 	return nil
 }
 
-// isLoopback reports whether only this machine can reach a listen address. Names
-// other than localhost are not looked up: what they mean may change.
+// isLoopback reports whether only this machine can reach a listen address. It does not resolve hostnames other than
+// localhost, because their addresses may change.
 func isLoopback(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {

@@ -14,36 +14,38 @@ import (
 )
 
 const (
-	// maxLiveHeapRatio is the part of Go's memory limit that may live. The rest is for garbage, and for copies: while a
-	// snapshot or backup is taken, what changes is kept twice.
+	// maxLiveHeapRatio is the fraction of Go's memory limit that live objects may use. The rest is for garbage, and
+	// for the copies of data that changes during a snapshot or backup.
 	maxLiveHeapRatio = 0.65
-	// resumeRatio is the part used of that from which new reservations are taken again.
+	// resumeRatio is the memory usage below which a node that was full accepts new reservations again.
 	resumeRatio = 0.95
 
 	memorySampleInterval = time.Second
-	// forcedGCInterval is how often garbage is collected while memory is full: what has ended counts until then, and
-	// a process that refuses makes little garbage.
+	// forcedGCInterval is how often a garbage collection is forced while memory is full. Purged reservations count
+	// as live until the next collection, and a node that rejects requests allocates too little to trigger one.
 	forcedGCInterval = 10 * time.Second
 )
 
-// setMemoryLimit has Go collect garbage in time for the memory of the container or machine, a tenth of which is left to
-// others. It respects a GOMEMLIMIT set by the user.
+// setMemoryLimit sets Go's memory limit to 90% of the memory of the container or machine. It respects a GOMEMLIMIT
+// that the user has set.
 func setMemoryLimit(log *slog.Logger) {
-	if _, err := memlimit.Set(memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))); err != nil {
+	provider := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
+	if _, err := memlimit.Set(memlimit.WithProvider(provider)); err != nil {
 		log.Warn("cannot determine the available memory; set GOMEMLIMIT", "error", err)
 	}
 }
 
-// memoryMonitor follows how much of the memory is used. Only what was alive after the last garbage collection counts: the heap
-// grows to twice as much before each one.
+// memoryMonitor tracks the memory usage of the process. It counts only the heap that was live after the last
+// garbage collection, because the heap grows to twice that size between collections.
 type memoryMonitor struct {
-	usedBits atomic.Uint64 // bits of a float64; see Used
+	usedBits atomic.Uint64 // The result of Usage, as math.Float64bits.
 }
 
-// Used is the part used of what may live; at least 1 until there is room for more again.
+// Usage returns the live heap as a fraction of its allowed size. Once memory is full, the result stays at or above
+// 1 until the usage drops below resumeRatio.
 func (m *memoryMonitor) Used() float64 { return math.Float64frombits(m.usedBits.Load()) }
 
-// run follows until ctx ends.
+// run samples the memory usage until ctx is canceled.
 func (m *memoryMonitor) run(ctx context.Context) {
 	tick := time.NewTicker(memorySampleInterval)
 	defer tick.Stop()
@@ -62,7 +64,8 @@ func (m *memoryMonitor) run(ctx context.Context) {
 	}
 }
 
-// record takes the part that is used now. Once it is full it stays so until there is some room, and not just a little.
+// record stores a sample of the memory usage. It applies hysteresis, so that a node does not flap between full and
+// not full.
 func (m *memoryMonitor) record(used float64) {
 	if m.Used() >= 1 && used >= resumeRatio {
 		used = max(used, 1)
@@ -70,9 +73,10 @@ func (m *memoryMonitor) record(used float64) {
 	m.usedBits.Store(math.Float64bits(used))
 }
 
-// liveHeapUsage is the part used of what may live.
+// liveHeapUsage returns the live heap as a fraction of its allowed size, which is maxLiveHeapRatio of the memory
+// limit.
 func liveHeapUsage() float64 {
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}} // after the last collection
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}} // As of the last garbage collection.
 	metrics.Read(live)
 	return float64(live[0].Value.Uint64()) / (maxLiveHeapRatio * float64(debug.SetMemoryLimit(-1)))
 }

@@ -7,21 +7,22 @@ import (
 	"testing"
 )
 
-// TestMemoryLimit: without a limit of its own Go lets the heap grow to twice what lives, and a container is killed.
+// TestMemoryLimit checks that a memory limit is set unless the user has set one. Without a limit, Go lets the heap
+// grow to twice the live size, which gets a container killed.
 func TestMemoryLimit(t *testing.T) {
 	before := debug.SetMemoryLimit(math.MaxInt64)
 	defer debug.SetMemoryLimit(before)
-	t.Setenv("GOMEMLIMIT", "1GiB") // Go has read it
+	t.Setenv("GOMEMLIMIT", "1GiB") // The runtime reads this only at startup.
 	if setMemoryLimit(slog.New(slog.DiscardHandler)); debug.SetMemoryLimit(-1) != math.MaxInt64 {
 		t.Errorf("the user's limit was replaced by %d", debug.SetMemoryLimit(-1))
 	}
 	t.Setenv("GOMEMLIMIT", "")
 	if setMemoryLimit(slog.New(slog.DiscardHandler)); debug.SetMemoryLimit(-1) > 1<<50 {
-		t.Errorf("the limit is %d", debug.SetMemoryLimit(-1))
+		t.Errorf("the limit is %d, want one based on the available memory", debug.SetMemoryLimit(-1))
 	}
 }
 
-// Once memory is full it takes some room, and not just a little, to make an end of that.
+// TestFullMemoryDoesNotFlap checks that memory counts as full until the usage drops below resumeRatio.
 func TestFullMemoryDoesNotFlap(t *testing.T) {
 	var m memoryMonitor
 	for _, step := range []struct {

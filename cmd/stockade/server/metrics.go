@@ -17,11 +17,11 @@ import (
 	"stockade/router/api"
 )
 
-// maxConcurrentScrapes limits concurrent scrapes of /metrics: each walks all series.
+// maxConcurrentScrapes limits concurrent requests for /metrics, because each one walks all series.
 const maxConcurrentScrapes = 4
 
-// NewRegistry makes a registry with the metrics that every process has. In dev each node
-// has its own.
+// NewRegistry returns a registry with the build, Go runtime and process metrics. In "stockade dev", each node has
+// its own registry.
 func NewRegistry(version string) *prometheus.Registry {
 	registry := prometheus.NewRegistry()
 	build := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
@@ -33,8 +33,8 @@ func NewRegistry(version string) *prometheus.Registry {
 	return registry
 }
 
-// withClusterLabel adds the cluster's ID to each series, so that one Prometheus can watch several clusters. There a label
-// cluster of the target takes its place.
+// withClusterLabel adds a "cluster" label with the cluster ID to each series, so that one Prometheus server can
+// monitor several clusters. A "cluster" label on the Prometheus target overrides it.
 func withClusterLabel(r prometheus.Gatherer, id string) prometheus.Gatherer {
 	name := "cluster"
 	label := &dto.LabelPair{Name: &name, Value: &id}
@@ -42,7 +42,8 @@ func withClusterLabel(r prometheus.Gatherer, id string) prometheus.Gatherer {
 		all, err := r.Gather()
 		for _, f := range all {
 			for _, m := range f.GetMetric() {
-				m.Label = append(slices.Clip(m.GetLabel()), label) // what was there is the metric's own
+				// Clip makes append copy the slice, which the metric owns.
+				m.Label = append(slices.Clip(m.GetLabel()), label)
 			}
 		}
 		return all, err
@@ -50,10 +51,13 @@ func withClusterLabel(r prometheus.Gatherer, id string) prometheus.Gatherer {
 }
 
 func metricsHandler(r prometheus.Gatherer, log *slog.Logger) http.Handler {
-	return promhttp.HandlerFor(r, promhttp.HandlerOpts{ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelError), MaxRequestsInFlight: maxConcurrentScrapes})
+	return promhttp.HandlerFor(r, promhttp.HandlerOpts{
+		ErrorLog:            slog.NewLogLogger(log.Handler(), slog.LevelError),
+		MaxRequestsInFlight: maxConcurrentScrapes,
+	})
 }
 
-// ServeMetrics answers /metrics at an address (--metrics) until ctx ends.
+// ServeMetrics serves /metrics on addr in the background until ctx is canceled. addr is the value of --metrics.
 func ServeMetrics(ctx context.Context, addr string, r *prometheus.Registry, log *slog.Logger) error {
 	l, err := listen(ctx, "metrics", addr)
 	if err != nil {
@@ -63,16 +67,17 @@ func ServeMetrics(ctx context.Context, addr string, r *prometheus.Registry, log 
 	pages.Handle("/metrics", metricsHandler(r, log))
 	server := newServerWithLimits(pages, opsWriteTimeout, log)
 	context.AfterFunc(ctx, func() { _ = server.Close() })
-	go func() { _ = server.Serve(l) }() // until it is closed
+	go func() { _ = server.Serve(l) }() // Serve returns when the server is closed.
 	return nil
 }
 
-// minFaultTolerantNodes is the size of the smallest cluster in which a node may fail.
+// minFaultTolerantNodes is the size of the smallest cluster that can tolerate a node failure.
 const minFaultTolerantNodes = 3
 
-// clusterCollector reports what this process sees of its cluster when it is asked.
+// clusterCollector is a prometheus.Collector for this process's view of the cluster. It reads the view at each
+// scrape.
 type clusterCollector struct {
-	reachableShards func(context.Context) []bool // by shard
+	reachableShards func(context.Context) []bool // The result is indexed by shard.
 	readCluster     func(context.Context) (api.Cluster, error)
 
 	reachableDesc, toleranceDesc, idleDesc, faultDesc *prometheus.Desc
@@ -98,7 +103,7 @@ func (c *clusterCollector) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c *clusterCollector) Collect(ch chan<- prometheus.Metric) {
-	ctx := context.Background() // both end by themselves
+	ctx := context.Background() // Both calls below have their own timeouts.
 	flag := func(d *prometheus.Desc, isSet bool, labels ...string) {
 		value := 0.0
 		if isSet {
@@ -109,7 +114,7 @@ func (c *clusterCollector) Collect(ch chan<- prometheus.Metric) {
 	for shard, reached := range c.reachableShards(ctx) {
 		flag(c.reachableDesc, reached, strconv.Itoa(shard))
 	}
-	cluster, _ := c.readCluster(ctx) // then it is empty
+	cluster, _ := c.readCluster(ctx) // After an error, the cluster is empty and yields no series.
 	for i := range cluster.Shards {
 		flag(c.idleDesc, cluster.Shards[i].Idle, strconv.Itoa(i))
 	}
@@ -122,7 +127,7 @@ func (c *clusterCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// reachableShards tells for each shard whether it can be used from here.
+// reachableShards reports for each shard whether it is usable from this process.
 func (h *health) reachableShards(ctx context.Context) []bool {
 	local, all := h.localReplicas(ctx), make([]bool, h.shardCount)
 	for i := range all {

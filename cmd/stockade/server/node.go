@@ -16,7 +16,7 @@ import (
 
 var errNoDataDir = errors.New("a node requires its own persistent data directory: set --data-dir DIR")
 
-// RunNode runs a node until ctx ends.
+// RunNode runs a node until ctx is canceled or the node fails.
 func RunNode(ctx context.Context, load Loader, version string, log io.Writer) error {
 	s, err := load()
 	if err != nil {
@@ -26,7 +26,7 @@ func RunNode(ctx context.Context, load Loader, version string, log io.Writer) er
 	p := New(s, version, log)
 	stop := p.reloadOnSIGHUP(load)
 	defer stop()
-	var id string // once it is ready
+	var id string // Set once the node is ready.
 	err = p.Run(ctx, func(ctx context.Context) error {
 		node, err := p.OpenNode(ctx, s)
 		if err != nil {
@@ -36,16 +36,19 @@ func RunNode(ctx context.Context, load Loader, version string, log io.Writer) er
 	}, func(context.Context) error {
 		node := p.services[0]
 		id = string(node.config.NodeID)
-		p.Log.Info("ready", "node", id, "http", node.Addresses.HTTP, "ops", node.Addresses.Ops, "peer", node.Addresses.Peer, "gossip", node.Addresses.Gossip, "version", version)
+		addrs := node.Addresses
+		p.Log.Info("ready", "node", id, "http", addrs.HTTP, "ops", addrs.Ops, "peer", addrs.Peer, "gossip", addrs.Gossip,
+			"version", version)
 		return nil
 	})
-	if err == nil && id != "" { // a machine may be taken away by somebody who does not know that this is not all
+	// An operator who decommissions the machine may not know that stopping the node is not enough.
+	if err == nil && id != "" {
 		p.Log.Info("this node is still a cluster member; before you decommission it, run: stockade cluster remove " + id)
 	}
 	return err
 }
 
-// OpenNode opens the ports of the node that the settings describe. StartNode starts it.
+// OpenNode validates a node's settings and opens its ports. The caller starts the node with Service.StartNode.
 func (p *Process) OpenNode(ctx context.Context, s settings.Values) (*Service, error) {
 	if s.Text("data-dir") == "" {
 		return nil, errNoDataDir
@@ -79,10 +82,12 @@ func (p *Process) OpenNode(ctx context.Context, s settings.Values) (*Service, er
 		return nil, err
 	}
 	cfg.Traces = trace.New(s.Text("otlp"), string(cfg.NodeID), p.version, p.Log)
-	service.gossip, service.config = gossipSvc, cfg
+	service.gossip = gossipSvc
+	service.config = cfg
 	return service, nil
 }
 
+// newNodeGossip creates the gossipService of a node. It returns nil if gossip is off.
 func newNodeGossip(s settings.Values, cfg shard.Config) (*gossipService, error) {
 	defaultAddr, err := defaultGossipAddr(s.Text("peer"))
 	if err != nil {
@@ -100,9 +105,9 @@ func newNodeGossip(s settings.Values, cfg shard.Config) (*gossipService, error) 
 	return g, nil
 }
 
-// withDefaultPeerAddr fills in a missing peer address: the one at which the other nodes
-// look for this node. It is in the list of initial nodes or, at a later start,
-// in the data directory.
+// withDefaultPeerAddr returns the settings with --peer set to the address that other nodes use for this node,
+// unless the user has set --peer. That address comes from --initial-cluster or, on a restart, from the data
+// directory.
 func withDefaultPeerAddr(s settings.Values, cfg shard.Config) (settings.Values, error) {
 	if s.Given("peer") {
 		return s, nil
@@ -119,8 +124,8 @@ func withDefaultPeerAddr(s settings.Values, cfg shard.Config) (settings.Values, 
 	return s.With("peer", found.Peer), nil
 }
 
-// shardConfig is the node's configuration from settings. Values that the data directory has from
-// the first start replace defaults.
+// shardConfig builds a node's configuration from its settings. For settings that the user has not set, the values
+// stored in the data directory override the defaults.
 func shardConfig(s settings.Values) (shard.Config, error) {
 	cfg := shard.DefaultConfig()
 	cfg.DataDir = s.Text("data-dir")

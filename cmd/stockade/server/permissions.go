@@ -13,7 +13,8 @@ import (
 	"stockade/internal/platform"
 )
 
-// WithOwner adds to the error about a file that may not be opened whose it is, and what mends that.
+// ExplainPermissionError adds the file's owner and a fix to a "permission denied" error if another user owns the
+// file. It returns other errors unchanged.
 func WithOwner(err error) error {
 	denied, ok := errors.AsType[*fs.PathError](err)
 	if !ok || !errors.Is(denied, fs.ErrPermission) {
@@ -21,7 +22,7 @@ func WithOwner(err error) error {
 	}
 	path := denied.Path
 	info, statErr := os.Stat(path)
-	for statErr != nil && path != filepath.Dir(path) { // it is a directory above that is closed
+	for statErr != nil && path != filepath.Dir(path) { // A parent directory is inaccessible.
 		path = filepath.Dir(path)
 		info, statErr = os.Stat(path)
 	}

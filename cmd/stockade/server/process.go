@@ -16,34 +16,36 @@ import (
 	"stockade/cmd/stockade/settings"
 )
 
-// readyPollInterval is how often a starting process checks whether it is ready. Each time it may ask all nodes, which
-// have enough to do when a shard without a leader has many routers wait.
+// readyPollInterval is how often a starting process checks whether it is ready. Each check may query all nodes, so
+// a shorter interval would load the nodes when many routers wait for a shard's leader.
 const readyPollInterval = 100 * time.Millisecond
 
-// loadBalancerDelay is how long a process goes on with requests after /readyz has begun to say no, if anybody asked
-// there. HAProxy with our configuration needs up to four seconds, Kubernetes about two to tell all its machines.
+// loadBalancerDelay is how long a stopping process keeps accepting requests after /readyz starts to fail. It
+// applies only if a load balancer has probed /readyz. HAProxy needs up to four seconds with the configuration in
+// deploy/haproxy, and Kubernetes needs about two seconds to update all machines.
 const loadBalancerDelay = 5 * time.Second
 
-// ErrLogged marks an error that the log has already.
+// ErrLogged marks an error that has already been logged, so that the caller does not print it again.
 var ErrLogged = errors.New("logged")
 
-// Process runs the services of one process from their start to their end.
+// Process manages the startup and shutdown of the services in one operating system process. It has one service,
+// except in "stockade dev", which has one for each node.
 type Process struct {
 	Log      *slog.Logger
 	level    slog.LevelVar
 	settings settings.Values
 	version  string
-	failures chan error // receives the error after which a service can't go on
+	failures chan error // Receives the fatal error of a service.
 	memory   memoryMonitor
 
-	mu       sync.Mutex // held while services stop, and by Hold
+	mu       sync.Mutex // Held during shutdown and by WithShutdownBlocked.
 	services []*Service
 }
 
-// New makes a process without services, which logs to w as the settings say.
+// New returns a Process without services. Its log goes to w, with the level and format in the settings.
 func New(s settings.Values, version string, w io.Writer) *Process {
 	p := &Process{settings: s, version: version, failures: make(chan error)}
-	_ = p.level.UnmarshalText([]byte(s.Text("log-level"))) // checked when loaded
+	_ = p.level.UnmarshalText([]byte(s.Text("log-level"))) // The value was validated when it was loaded.
 	options := &slog.HandlerOptions{Level: &p.level}
 	if s.Text("log-format") == "json" {
 		p.Log = slog.New(slog.NewJSONHandler(w, options))
@@ -53,9 +55,9 @@ func New(s settings.Values, version string, w io.Writer) *Process {
 	return p
 }
 
-// Run starts the services, calls whenReady once all are ready, and stops them
-// when ctx ends, when one of them fails, or when start or whenReady fails. Only
-// the end of ctx is no error.
+// Run calls start, which must open and start the services, and calls whenReady once all services are ready. It
+// stops the services when ctx is canceled, when a service fails, or when start or whenReady returns an error. It
+// returns nil only after a clean shutdown that ctx requested.
 func (p *Process) Run(ctx context.Context, start, whenReady func(context.Context) error) error {
 	if err := p.removeAddressFile(); err != nil {
 		return err
@@ -64,10 +66,10 @@ func (p *Process) Run(ctx context.Context, start, whenReady func(context.Context
 	go p.memory.run(ctx)
 	err := p.startAndWait(ctx, start, whenReady)
 	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
-		_ = p.stop() // the first error matters more
+		_ = p.stop() // The first error matters more.
 		return err
 	}
-	// ctx may have ended during the start.
+	// ctx was canceled, possibly while the services were still starting.
 	p.Log.Info("stopping")
 	p.waitForLoadBalancers()
 	if err := p.stop(); err != nil {
@@ -77,9 +79,10 @@ func (p *Process) Run(ctx context.Context, start, whenReady func(context.Context
 	return nil
 }
 
-// startAndWait is Run without stopping the services.
+// startAndWait starts the services, and waits until ctx is canceled or a service fails. It does not stop the
+// services.
 func (p *Process) startAndWait(ctx context.Context, start, whenReady func(context.Context) error) error {
-	// The start ends early when a service fails or a stop is asked for.
+	// Startup is aborted if a service fails or ctx is canceled.
 	starting, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	started := make(chan error, 1)
@@ -91,7 +94,7 @@ func (p *Process) startAndWait(ctx context.Context, start, whenReady func(contex
 		}
 	case err := <-p.failures:
 		cancel(err)
-		// The start has to be over before the services are stopped.
+		// Startup must have returned before the services are stopped.
 		return errors.Join(p.logFatal(err), <-started)
 	}
 	go tuneGOMAXPROCS(ctx)
@@ -103,19 +106,22 @@ func (p *Process) startAndWait(ctx context.Context, start, whenReady func(contex
 	}
 }
 
-// logFatal logs why the process ends: operators of a running service look at its
-// log.
+// logFatal logs the error that ends the process, because operators look for it in the log. It returns the error
+// marked with ErrLogged.
 func (p *Process) logFatal(err error) error {
 	p.Log.Error("fatal error: " + WithOwner(err).Error())
 	return errors.Join(ErrLogged, err)
 }
 
-// start runs start, waits until all services are ready, and announces that.
+// start calls the start function, waits until all services are ready, and calls whenReady. It then notifies systemd
+// and writes the address file.
 func (p *Process) start(ctx context.Context, start, whenReady func(context.Context) error) error {
 	if err := start(ctx); err != nil {
 		return err
 	}
-	if err := retry(ctx, readyPollInterval, func() error { return p.checkReady(ctx) }, func(err error) { p.Log.Info("waiting", "for", err) }); err != nil {
+	checkReady := func() error { return p.checkReady(ctx) }
+	logWaiting := func(err error) { p.Log.Info("waiting", "for", err) }
+	if err := retry(ctx, readyPollInterval, checkReady, logWaiting); err != nil {
 		return err
 	}
 	if err := whenReady(ctx); err != nil {
@@ -128,7 +134,8 @@ func (p *Process) start(ctx context.Context, start, whenReady func(context.Conte
 	return nil
 }
 
-// checkReady is an error that says what the first service that is not ready waits for.
+// checkReady returns nil if every shard is ready on every service. Otherwise, the error describes the first shard
+// that is not ready.
 func (p *Process) checkReady(ctx context.Context) error {
 	for _, s := range p.services {
 		state := s.health.Ready(ctx, true)
@@ -141,14 +148,14 @@ func (p *Process) checkReady(ctx context.Context) error {
 	return nil
 }
 
-// notifySystemd tells systemd, if it asked to be told (Type=notify).
+// notifySystemd sends a state change to systemd. It does nothing unless the process runs as a Type=notify unit.
 func (p *Process) notifySystemd(state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
 		p.Log.Warn("cannot notify systemd", "state", state, "error", err)
 	}
 }
 
-// waitForLoadBalancers returns when load balancers have noticed that this process wants no more requests.
+// waitForLoadBalancers makes /readyz fail, and then waits for loadBalancerDelay if a load balancer needs to notice.
 func (p *Process) waitForLoadBalancers() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -158,8 +165,9 @@ func (p *Process) waitForLoadBalancers() {
 	}
 }
 
-// markAllStopping has /readyz say no, and reports whether load balancers need time to notice. For dev they don't: it is the
-// whole cluster, so that nobody else could take the requests. p.mu is held.
+// markAllStopping makes /readyz fail on all services, and reports whether load balancers need time to notice. It
+// returns false for "stockade dev", because no other process could take over the requests. The caller must hold
+// p.mu.
 func (p *Process) markAllStopping() (behindLoadBalancer bool) {
 	for _, s := range p.services {
 		behindLoadBalancer = s.markStopping() || behindLoadBalancer
@@ -168,6 +176,7 @@ func (p *Process) markAllStopping() (behindLoadBalancer bool) {
 	return behindLoadBalancer && !dev
 }
 
+// stop drains all services and then closes them, within --stop-timeout.
 func (p *Process) stop() error {
 	ctx, cancel := context.WithTimeout(context.Background(), p.settings.Span("stop-timeout"))
 	defer cancel()
@@ -175,12 +184,13 @@ func (p *Process) stop() error {
 	defer p.mu.Unlock()
 	p.notifySystemd(daemon.SdNotifyStopping)
 	if len(p.services) > 1 && !p.settings.Given("log-level") {
-		// The nodes of dev would warn that the others are gone.
+		// Otherwise, the nodes of "stockade dev" would warn that their peers are gone.
 		p.level.Set(slog.LevelError)
 	}
 	return errors.Join(p.runOnAllServices(ctx, (*Service).drain), p.runOnAllServices(ctx, (*Service).close))
 }
 
+// runOnAllServices runs one shutdown step on all services concurrently, and joins the errors.
 func (p *Process) runOnAllServices(ctx context.Context, step func(*Service, context.Context) error) error {
 	var running sync.WaitGroup
 	errs := make([]error, len(p.services))
@@ -191,8 +201,8 @@ func (p *Process) runOnAllServices(ctx context.Context, step func(*Service, cont
 	return errors.Join(errs...)
 }
 
-// removeAddressFile removes the address file of an earlier run: a reader that
-// waits for the new one must not find the old.
+// removeAddressFile deletes the address file of an earlier run, so that a script that waits for the file does not
+// read stale addresses.
 func (p *Process) removeAddressFile() error {
 	path := p.settings.Text("addr-file")
 	if path == "" {
@@ -207,18 +217,20 @@ func (p *Process) removeAddressFile() error {
 	return nil
 }
 
-// Hold runs change, which may kill services and start others, while nothing stops.
+// WithShutdownBlocked runs change while holding the lock that shutdown needs. change may therefore kill services
+// and start others.
 func (p *Process) Hold(change func() error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return change()
 }
 
-// Kill ends a service at once: nothing is finished, and no leadership handed over.
+// Kill stops a service abruptly, without completing requests or transferring leadership. Call it from within
+// WithShutdownBlocked.
 func (p *Process) Kill(s *Service) {
 	p.services = slices.DeleteFunc(p.services, func(other *Service) bool { return other == s })
 	canceled, cancel := context.WithCancel(context.Background())
 	cancel()
-	_ = s.drain(canceled) // that requests are cut off is the point
+	_ = s.drain(canceled) // The errors only report the aborted requests, which are intended.
 	_ = s.close(canceled)
 }

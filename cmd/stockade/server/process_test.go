@@ -18,7 +18,7 @@ import (
 	"stockade/cmd/stockade/settings"
 )
 
-// newServiceWithoutBackend is a service with HTTP servers and nothing behind them.
+// newServiceWithoutBackend opens a service that has HTTP servers but no node or router.
 func newServiceWithoutBackend(t *testing.T, p *Process) *Service {
 	t.Helper()
 	s, err := p.openService(t.Context(), Addresses{HTTP: "127.0.0.1:0", Ops: "127.0.0.1:0"}, nil)
@@ -29,7 +29,7 @@ func newServiceWithoutBackend(t *testing.T, p *Process) *Service {
 	return s
 }
 
-// nodeSettings are those of a node with some flags.
+// nodeSettings returns the settings of "stockade node" with the given flags.
 func nodeSettings(t *testing.T, args ...string) settings.Values {
 	t.Helper()
 	cmd := new(cobra.Command)
@@ -44,18 +44,18 @@ func nodeSettings(t *testing.T, args ...string) settings.Values {
 	return s
 }
 
-// TestGossipWithoutKeys: the advice fits the other settings.
+// TestGossipWithoutKeys checks that the advice for unencrypted gossip depends on whether --certs is set.
 func TestGossipWithoutKeys(t *testing.T) {
 	for says, args := range map[string][]string{"/c/gossip-keys is missing": {"--certs", "/c"}, "pass --insecure": nil} {
 		_, err := newGossipService(nodeSettings(t, append(args, "--gossip", "10.0.0.1:8403")...), "")
 		if err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("with %q: %v", args, err)
+			t.Errorf("with %q: got error %v, want one that contains %q", args, err, says)
 		}
 	}
 }
 
-// TestServiceFailureStopsProcess lets a running service fail: the process logs one line, stops the
-// service and returns an error that is not printed again.
+// TestServiceFailureStopsProcess checks that after a service fails, the process logs one error, stops the service
+// and returns ErrLogged.
 func TestServiceFailureStopsProcess(t *testing.T) {
 	for _, when := range []string{"running", "starting"} {
 		t.Run(when, func(t *testing.T) {
@@ -78,17 +78,16 @@ func TestServiceFailureStopsProcess(t *testing.T) {
 				return nil
 			})
 			if err == nil || !errors.Is(err, ErrLogged) || !closed {
-				t.Errorf("run ends with %v, closed %v", err, closed)
+				t.Errorf("Run returned %v and closed is %v, want ErrLogged and true", err, closed)
 			}
 			if n := strings.Count(log.String(), "level=ERROR"); n != 1 || !strings.Contains(log.String(), io.ErrShortWrite.Error()) {
-				t.Errorf("%d errors in the log: %s", n, log.String())
+				t.Errorf("the log has %d errors, want one with the cause: %s", n, log.String())
 			}
 		})
 	}
 }
 
-// TestStopOrder probes a service while it stops: it is not ready first, and the
-// administration port closes last.
+// TestStopOrder probes a service during shutdown. Readiness must fail first, and the admin port must close last.
 func TestStopOrder(t *testing.T) {
 	v := New(nodeSettings(t), "test", io.Discard)
 	s := newServiceWithoutBackend(t, v)
@@ -96,11 +95,11 @@ func TestStopOrder(t *testing.T) {
 	s.closeBackend = func(context.Context) error {
 		_, err := http.Get("http://" + s.Addresses.HTTP + "/")
 		if err == nil {
-			t.Error("the selling port still takes connections")
+			t.Error("the data port still accepts connections while the backend closes")
 		}
 		response, err := http.Get("http://" + s.Addresses.Ops + "/livez")
 		if err != nil || response.StatusCode != http.StatusOK {
-			t.Errorf("the administration port is gone already: %v", err)
+			t.Errorf("the admin port is not live while the backend closes: %v", err)
 		}
 		if s.health.Ready(t.Context(), true).Ready {
 			ready++
@@ -129,49 +128,50 @@ func TestStopOrder(t *testing.T) {
 	<-s.stopping
 	close(leave)
 	if inFlight = <-done; inFlight != http.StatusNoContent {
-		t.Errorf("the request under way got %d", inFlight)
+		t.Errorf("the request in flight got status %d, want 204", inFlight)
 	}
 	if err := <-stopped; err != nil || ready != 0 {
-		t.Errorf("stop: %v; ready while closing: %d", err, ready)
+		t.Errorf("shutdown returned %v and was ready %d times while closing, want nil and 0", err, ready)
 	}
 	if _, err := http.Get("http://" + s.Addresses.Ops + "/livez"); err == nil {
-		t.Error("the administration port is still there")
+		t.Error("the admin port still accepts connections after the shutdown")
 	}
 }
 
-// TestStoppingServiceStillResponds: after the process has said that it wants no more requests it answers those that still come, and has
-// their clients go elsewhere. Only a load balancer needs time to notice.
+// TestStoppingServiceStillResponds checks that a service that is marked as stopping still serves requests, and
+// closes their connections. markStopping must ask for a delay only if a load balancer has probed the service.
 func TestStoppingServiceStillResponds(t *testing.T) {
 	s := newServiceWithoutBackend(t, New(nodeSettings(t), "test", io.Discard))
 	s.data.gate.open(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	if s.markStopping() {
-		t.Error("a load balancer is assumed, and nobody has asked")
+		t.Error("markStopping returned true before any load balancer probe, want false")
 	}
 	s.health.Balanced()
 	if !s.markStopping() {
-		t.Error("a load balancer would not notice")
+		t.Error("markStopping returned false after a load balancer probe, want true")
 	}
 	response, err := http.Get("http://" + s.Addresses.HTTP + "/")
 	if err != nil || response.StatusCode != http.StatusOK || !response.Close {
-		t.Errorf("a request after that: %+v, %v", response, err)
+		t.Errorf("a request to the stopping service returned %+v, %v; want status 200 and a closed connection", response, err)
 	}
 	if err := errors.Join(s.drain(t.Context()), s.close(t.Context())); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestDevDoesNotWaitForLoadBalancers: nobody else could take the requests of a cluster that ends as a whole.
+// TestDevDoesNotWaitForLoadBalancers checks that "stockade dev" stops without a delay, because no other process
+// could take over its requests.
 func TestDevDoesNotWaitForLoadBalancers(t *testing.T) {
 	for _, waits := range []bool{true, false} {
 		values := nodeSettings(t)
 		if !waits {
-			values = values.With("nodes", "1") // which only dev has
+			values = values.With("nodes", "1") // Only "stockade dev" has this setting.
 		}
 		p := New(values, "test", io.Discard)
 		s := newServiceWithoutBackend(t, p)
 		s.health.Balanced()
 		if p.markAllStopping() != waits {
-			t.Errorf("it waits for load balancers: %v", !waits)
+			t.Errorf("markAllStopping returned %v, want %v", !waits, waits)
 		}
 		if err := errors.Join(s.drain(t.Context()), s.close(t.Context())); err != nil {
 			t.Error(err)
@@ -179,7 +179,7 @@ func TestDevDoesNotWaitForLoadBalancers(t *testing.T) {
 	}
 }
 
-// TestStopIsBounded: a request that hangs is cut off at the timeout.
+// TestStopIsBounded checks that the shutdown timeout aborts a hanging request.
 func TestStopIsBounded(t *testing.T) {
 	v := New(nodeSettings(t), "test", io.Discard)
 	s := newServiceWithoutBackend(t, v)
@@ -197,24 +197,26 @@ func TestStopIsBounded(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	if err := errors.Join(s.drain(ctx), s.close(ctx)); err == nil || !strings.Contains(err.Error(), "requests were aborted") {
-		t.Errorf("stop: %v", err)
+		t.Errorf("shutdown returned %v, want an error about aborted requests", err)
 	}
 	if err := <-broken; err == nil {
-		t.Error("the hanging request was answered")
+		t.Error("the hanging request got a response, want a broken connection")
 	}
 }
 
-// TestDevStopsQuietly shows that dev is quiet at its stop, unless a level was asked for.
+// TestDevStopsQuietly checks that a process with several services logs only errors during shutdown if --log-level
+// is not set.
 func TestDevStopsQuietly(t *testing.T) {
 	v := New(nodeSettings(t), "test", io.Discard)
 	newServiceWithoutBackend(t, v)
 	newServiceWithoutBackend(t, v)
 	if err := v.stop(); err != nil || v.level.Level() != slog.LevelError {
-		t.Errorf("level %v, %v", v.level.Level(), err)
+		t.Errorf("the log level after stop is %v (error %v), want ERROR", v.level.Level(), err)
 	}
 }
 
-// TestSIGHUPReloadsSettings: SIGHUP ends nobody. The log level of the settings is taken over, and what needs a restart is named.
+// TestSIGHUPReloadsSettings checks that SIGHUP applies the new log level, names the settings that require a
+// restart, and survives a failed reload.
 func TestSIGHUPReloadsSettings(t *testing.T) {
 	log := make(logLines)
 	p := New(nodeSettings(t), "test", log)
@@ -244,16 +246,16 @@ func TestSIGHUPReloadsSettings(t *testing.T) {
 		}
 		for _, want := range step.says {
 			if got := <-log; !strings.Contains(got, want) {
-				t.Errorf("the log says %q, not %q", got, want)
+				t.Errorf("the log line is %q, want it to contain %q", got, want)
 			}
 		}
 		if p.level.Level() != slog.LevelDebug {
-			t.Errorf("the log level is %v", p.level.Level())
+			t.Errorf("the log level is %v, want DEBUG", p.level.Level())
 		}
 	}
 }
 
-// logLines are those of a log.
+// logLines is an io.Writer that sends each log record to a channel.
 type logLines chan string
 
 func (l logLines) Write(b []byte) (int, error) {
@@ -261,8 +263,8 @@ func (l logLines) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// TestSnapshotEntries: as many entries are kept behind a snapshot as trigger one, so that
-// the setting limits the log.
+// TestSnapshotEntries checks that --snapshot-entries sets both the snapshot threshold and the number of entries
+// that are kept after a snapshot, so that the setting bounds the log.
 func TestSnapshotEntries(t *testing.T) {
 	cfg, err := shardConfig(nodeSettings(t, "--snapshot-entries", "300", "--data-dir", t.TempDir()))
 	if after, behind := cfg.Storage.SnapshotAfter, cfg.Storage.Trailing; err != nil || after != 300 || behind != 300 {
@@ -270,7 +272,8 @@ func TestSnapshotEntries(t *testing.T) {
 	}
 }
 
-// TestDefaultPeerAddrFromInitialCluster: without --peer a node listens where the list of initial nodes has it.
+// TestDefaultPeerAddrFromInitialCluster checks that without --peer, a node listens on its address in
+// --initial-cluster.
 func TestDefaultPeerAddrFromInitialCluster(t *testing.T) {
 	s := nodeSettings(t, "--id", "b", "--initial-cluster", "a=127.0.0.1:1,b=127.0.0.1:2", "--data-dir", t.TempDir())
 	cfg, err := shardConfig(s)
@@ -278,11 +281,12 @@ func TestDefaultPeerAddrFromInitialCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s, err := withDefaultPeerAddr(s, cfg); err != nil || s.Text("peer") != "127.0.0.1:2" {
-		t.Errorf("the peer port is %s, %v", s.Text("peer"), err)
+		t.Errorf("the peer address is %s (error %v), want 127.0.0.1:2", s.Text("peer"), err)
 	}
 }
 
-// TestAddressFileMustBeRegular: /dev/stdout would be removed, and a file put there.
+// TestAddressFileMustBeRegular checks that --addr-file rejects a path such as /dev/stdout, which would otherwise be
+// replaced by a file.
 func TestAddressFileMustBeRegular(t *testing.T) {
 	device := filepath.Join(t.TempDir(), "stdout")
 	if err := os.Symlink(os.DevNull, device); err != nil {
@@ -291,6 +295,6 @@ func TestAddressFileMustBeRegular(t *testing.T) {
 	p := New(nodeSettings(t, "--addr-file", device), "test", io.Discard)
 	err := p.removeAddressFile()
 	if _, statErr := os.Lstat(device); err == nil || statErr != nil {
-		t.Errorf("taken for a file: %v, %v", err, statErr)
+		t.Errorf("removeAddressFile returned %v and Lstat returned %v, want an error and an intact symlink", err, statErr)
 	}
 }

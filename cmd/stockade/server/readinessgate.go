@@ -11,20 +11,19 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// readinessGate answers "not ready" until open is called. A server listens before it can
-// serve, because a node may wait for others at its first start. It is safe for
-// concurrent use.
+// readinessGate is an HTTP handler that responds with "not ready" until open is called. It lets a port listen
+// before the API exists, because a new node may have to wait for other nodes. It is safe for concurrent use.
 type readinessGate struct {
 	handler          atomic.Pointer[http.Handler]
-	closeConnections atomic.Bool // clients shall take their next request elsewhere
+	closeConnections atomic.Bool // Set at shutdown, so that clients reconnect to another process.
 }
 
-// open lets requests through to h.
+// open makes the gate pass all requests to h.
 func (g *readinessGate) open(h http.Handler) { g.handler.Store(&h) }
 
 // ServeAsync implements eventloop.Handler.
 func (g *readinessGate) ServeAsync(x *eventloop.Exchange) bool {
-	x.Response.Close = g.closeConnections.Load() // see part
+	x.Response.Close = g.closeConnections.Load() // See closeConnectionIfStopping.
 	if h := g.handler.Load(); h != nil {
 		if h, ok := (*h).(eventloop.Handler); ok {
 			return h.ServeAsync(x)
@@ -33,8 +32,8 @@ func (g *readinessGate) ServeAsync(x *eventloop.Exchange) bool {
 	return false
 }
 
-// closeConnectionIfStopping has the connection closed after the answer when the process is about to stop: one that a
-// client uses again could be closed while a request is on its way.
+// closeConnectionIfStopping makes the response close its connection if the process is shutting down. Otherwise, the
+// shutdown could close a reused connection while the client's next request is in flight.
 func (g *readinessGate) closeConnectionIfStopping(w http.ResponseWriter) {
 	if g.closeConnections.Load() {
 		w.Header().Set("Connection", "close")
@@ -48,7 +47,7 @@ func (g *readinessGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		(*h).ServeHTTP(w, r)
 		return
 	}
-	w.Header().Set("Request-Id", httpapi.RequestID(r)) // every answer has one
+	w.Header().Set("Request-Id", httpapi.RequestID(r)) // Every response has a request ID.
 	if r.URL.Path == "/livez" {
 		w.Write([]byte("live\n"))
 		return
@@ -56,5 +55,6 @@ func (g *readinessGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", api.ProblemType)
 	w.Header().Set("Retry-After", "1")
 	w.WriteHeader(http.StatusServiceUnavailable)
-	_ = json.NewEncoder(w).Encode(problems.New(problems.NotReady, "The node is still starting. Retry shortly.")) // the client may be gone
+	// A write error means that the client has disconnected.
+	_ = json.NewEncoder(w).Encode(problems.New(problems.NotReady, "The node is still starting. Retry shortly."))
 }

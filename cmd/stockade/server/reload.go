@@ -10,11 +10,11 @@ import (
 	"stockade/cmd/stockade/settings"
 )
 
-// Loader reads the settings of a command, from everywhere that they may come from.
+// SettingsLoader loads a command's settings from all sources. A server calls it at startup and on SIGHUP.
 type Loader func() (settings.Values, error)
 
-// reloadOnSIGHUP reads the settings again at each SIGHUP, until stop is called. Certificates and gossip
-// keys need no signal: see follow.
+// reloadOnSIGHUP reloads the settings on each SIGHUP until stop is called. Certificates and gossip keys need no
+// signal, because Service.reloadPeriodically reloads them.
 func (p *Process) reloadOnSIGHUP(load Loader) (stop func()) {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
@@ -29,7 +29,8 @@ func (p *Process) reloadOnSIGHUP(load Loader) (stop func()) {
 	}
 }
 
-// reloadSettings takes over what can change while a process runs, and names the rest.
+// reloadSettings loads the settings again and applies the log level. It logs the names of other changed settings,
+// which require a restart.
 func (p *Process) reloadSettings(load Loader) {
 	next, err := load()
 	if err != nil {
@@ -42,7 +43,7 @@ func (p *Process) reloadSettings(load Loader) {
 			needRestart = append(needRestart, name)
 		}
 	}
-	_ = p.level.UnmarshalText([]byte(next.Text("log-level"))) // checked when loaded
+	_ = p.level.UnmarshalText([]byte(next.Text("log-level"))) // The value was validated when it was loaded.
 	p.Log.Info("configuration reloaded", "log_level", next.Text("log-level"))
 	if len(needRestart) > 0 {
 		p.Log.Warn("some changed settings require a restart", "settings", needRestart)

@@ -20,14 +20,14 @@ import (
 	"stockade/shard/transport/peerport"
 )
 
-// discoveryRetryInterval is the time between two rounds of asking all known nodes.
+// discoveryRetryInterval is the time between a starting router's attempts to find the cluster.
 const discoveryRetryInterval = 200 * time.Millisecond
 
 var errNoClusterAddress = errors.New("a router requires the address of a cluster member: set --join ADDR to the gossip address of any member, or list nodes with --initial-cluster ID=PEER_ADDR,ID=PEER_ADDR")
 
 var errGossipWithoutJoin = errors.New("a router with --gossip requires the address of a cluster member: set --join ADDR to the gossip address of any member")
 
-// RunRouter runs a router until ctx ends.
+// RunRouter runs a standalone router until ctx is canceled or the router fails.
 func RunRouter(ctx context.Context, load Loader, version string, log io.Writer) error {
 	s, err := load()
 	if err != nil {
@@ -44,7 +44,7 @@ func RunRouter(ctx context.Context, load Loader, version string, log io.Writer) 
 	if err != nil {
 		return err
 	}
-	host, _, _ := net.SplitHostPort(s.Text("http")) // checked when loaded
+	host, _, _ := net.SplitHostPort(s.Text("http")) // The address was validated when it was loaded.
 	gossipSvc, err := newGossipService(s, net.JoinHostPort(host, "0"))
 	if err != nil {
 		return err
@@ -70,8 +70,8 @@ func RunRouter(ctx context.Context, load Loader, version string, log io.Writer) 
 	})
 }
 
-// startRouter starts a router behind the HTTP servers: it looks up the cluster, connects to
-// all its nodes, and serves. After an error the caller must still stop the service.
+// startRouter discovers the cluster, connects to all of its nodes and starts serving the API. After an error, the
+// caller must still stop the service.
 func (s *Service) startRouter(ctx context.Context, known []clusterconfig.Peer, traces *trace.Exporter) error {
 	if err := s.gossip.startForRouter(ctx, s); err != nil {
 		return err
@@ -85,11 +85,12 @@ func (s *Service) startRouter(ctx context.Context, known []clusterconfig.Peer, t
 	dispatcher := shardrpc.NewDispatcher(shardrpc.DispatcherConfig{Directory: directory, Metrics: metrics})
 	table := levels.NewTable(levels.Config{Directory: directory, Metrics: s.Metrics, Log: s.log})
 	network := s.security.peerNetwork(nil)
-	members := &clusterMembers{network: network, peers: shard.NewPeers("", directory, func(m clusterconfig.Member, addr string) *shardrpc.Client {
+	newClient := func(m clusterconfig.Member, addr string) *shardrpc.Client {
 		return shardrpc.NewClient(shardrpc.ClientConfig{
 			Node: m.ID, Cluster: cluster.ID, Address: addr, Dial: network.Dial, Metrics: metrics, Log: s.log,
 		})
-	})}
+	}
+	members := &clusterMembers{network: network, peers: shard.NewPeers("", directory, newClient)}
 	pollCtx, stop := context.WithCancel(context.Background())
 	s.closeBackend = func(ctx context.Context) error {
 		defer traces.Flush(ctx)
@@ -109,11 +110,12 @@ func (s *Service) startRouter(ctx context.Context, known []clusterconfig.Peer, t
 	})
 }
 
-// clusterMembers is what a router alone knows of the nodes of its cluster.
+// clusterMembers holds a standalone router's copy of the cluster configuration, and its connections to the nodes.
+// It implements router.Members.
 type clusterMembers struct {
 	network peerport.Network
 	peers   *shard.Peers
-	adoptMu sync.Mutex // one cluster at a time
+	adoptMu sync.Mutex // Serializes adoptIfNewer.
 	current atomic.Pointer[clusterconfig.Cluster]
 	poller  sync.WaitGroup
 }
@@ -130,7 +132,8 @@ func (m *clusterMembers) Change(ctx context.Context, change clusterconfig.Change
 	return c, err
 }
 
-// adoptIfNewer takes over a cluster if it is newer than the one that is known, and reports whether it is.
+// adoptIfNewer makes c the current configuration if c is a newer revision for the same cluster, and reports whether
+// it did. The addresses in known override those in c.
 func (m *clusterMembers) adoptIfNewer(c *clusterconfig.Cluster, known []clusterconfig.Peer) bool {
 	m.adoptMu.Lock()
 	defer m.adoptMu.Unlock()
@@ -142,11 +145,11 @@ func (m *clusterMembers) adoptIfNewer(c *clusterconfig.Cluster, known []clusterc
 	return true
 }
 
-// clusterPollInterval is how often a router asks whether nodes or tokens have come or gone. A node answers as soon as
-// there is something new, or after as long.
+// clusterPollInterval is how often a router polls for changes to the cluster's nodes and tokens. A node responds as
+// soon as there is a change, or otherwise after about the same time.
 const clusterPollInterval = time.Second
 
-// pollCluster asks the nodes for news of the cluster, until ctx ends.
+// pollCluster polls the nodes for newer cluster configurations until ctx is canceled.
 func (m *clusterMembers) pollCluster(ctx context.Context, log *slog.Logger) {
 	tick := time.NewTicker(clusterPollInterval)
 	defer tick.Stop()
@@ -155,7 +158,7 @@ func (m *clusterMembers) pollCluster(ctx context.Context, log *slog.Logger) {
 		if err != nil {
 			log.Debug("cannot fetch the node list", "error", err)
 		} else if m.adoptIfNewer(c, nil) {
-			continue // there may be more
+			continue // More changes may follow.
 		}
 		select {
 		case <-tick.C:
@@ -165,9 +168,11 @@ func (m *clusterMembers) pollCluster(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// discoverCluster asks the known nodes for their cluster until one answers, and returns all its
-// nodes. Addresses in known replace those from when the cluster was formed.
-func (s *Service) discoverCluster(ctx context.Context, known []clusterconfig.Peer) (cluster *clusterconfig.Cluster, nodes []clusterconfig.Peer, err error) {
+// discoverCluster requests the cluster configuration from the known nodes until one responds. It returns the
+// configuration and all nodes. Addresses from known and from gossip override those in the configuration.
+func (s *Service) discoverCluster(ctx context.Context, known []clusterconfig.Peer) (
+	cluster *clusterconfig.Cluster, nodes []clusterconfig.Peer, err error,
+) {
 	err = retry(ctx, discoveryRetryInterval, func() (err error) {
 		all := append(s.gossip.liveNodes(), known...)
 		if cluster, err = clusterconfig.LookUp(ctx, s.security.peerNetwork(nil), all, 0); err == nil {

@@ -18,7 +18,7 @@ var (
 	errInsecureWithCerts       = errors.New("--insecure and --certs are mutually exclusive: remove one of them, or use --certs with --accept-plain while you migrate a cluster to TLS")
 )
 
-// openCerts reads the certificates that a node or a router is given; nil: there are none.
+// openCerts loads the certificates in --certs. It returns nil if --certs is not set.
 func openCerts(s settings.Values) (*certs.Certs, error) {
 	dir, plain := s.Text("certs"), s.Yes("accept-plain")
 	switch {
@@ -32,15 +32,15 @@ func openCerts(s settings.Values) (*certs.Certs, error) {
 	return certs.Open(dir, plain)
 }
 
-// portSecurity is how the ports of a service are secured: by TLS if there are certificates.
+// portSecurity applies TLS to a service's ports if there are certificates. It counts and logs rejected connections.
 type portSecurity struct {
-	certs      *certs.Certs // nil: by nothing
+	certs      *certs.Certs // Nil if the ports do not use TLS.
 	log        *slog.Logger
 	rejectLog  *rejectlog.Log
 	rejections *prometheus.CounterVec
 }
 
-// Why a connection was refused.
+// The values of the "why" label of stockade_tls_refused_total.
 const (
 	rejectedSilent    = "silent"
 	rejectedBusy      = "busy"
@@ -48,10 +48,11 @@ const (
 )
 
 func newPortSecurity(c *certs.Certs, r prometheus.Registerer, log *slog.Logger) *portSecurity {
-	s := &portSecurity{certs: c, log: log, rejectLog: rejectlog.NewLog(log), rejections: prometheus.NewCounterVec(prometheus.CounterOpts{
+	s := &portSecurity{certs: c, log: log, rejectLog: rejectlog.NewLog(log)}
+	s.rejections = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "stockade_tls_refused_total",
 		Help: "Connections rejected during the TLS handshake. Values of `why`: `silent` (the client sent nothing), `handshake` (no TLS or no valid certificate) and `busy` (too many pending handshakes).",
-	}, []string{"port", "why"})}
+	}, []string{"port", "why"})
 	expiry := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "stockade_certificate_end_timestamp_seconds",
 		Help: "Earliest expiry time of this process's certificates and CA certificates, as a Unix timestamp. 0 if the process has no certificates.",
@@ -65,7 +66,8 @@ func newPortSecurity(c *certs.Certs, r prometheus.Registerer, log *slog.Logger) 
 	return s
 }
 
-// rejectionRecorder notes connections to a port that were closed.
+// rejectionRecorder returns a callback that counts the rejected connections of a port. The callback also logs each
+// rejection, unless the client sent nothing.
 func (s *portSecurity) rejectionRecorder(port string) func(from net.Addr, cause error) {
 	return func(from net.Addr, cause error) {
 		reason := rejectedHandshake
@@ -82,7 +84,7 @@ func (s *portSecurity) rejectionRecorder(port string) func(from net.Addr, cause 
 	}
 }
 
-// wrapHTTPListener secures the listener of an HTTP port.
+// wrapHTTPListener adds TLS to the listener of an HTTP port. It returns l unchanged if there are no certificates.
 func (s *portSecurity) wrapHTTPListener(port string, l net.Listener) net.Listener {
 	if s.certs == nil {
 		return l
@@ -90,7 +92,8 @@ func (s *portSecurity) wrapHTTPListener(port string, l net.Listener) net.Listene
 	return s.certs.Listen(l, certs.HTTP, s.rejectionRecorder(port))
 }
 
-// warnIfNotCovered warns when clients that follow the cluster would not trust an address that they are given.
+// warnIfNotCovered logs a warning for each advertised address that the certificate does not cover. Clients that
+// discover such an address cannot connect to it.
 func (s *portSecurity) warnIfNotCovered(addresses ...string) {
 	for _, addr := range addresses {
 		host, _, _ := net.SplitHostPort(addr)
@@ -100,7 +103,8 @@ func (s *portSecurity) warnIfNotCovered(addresses ...string) {
 	}
 }
 
-// peerNetwork is the network between nodes, with the open peer port if there is one.
+// peerNetwork returns the network for connections to and from nodes. l is the listener of the peer port, or nil for
+// a standalone router.
 func (s *portSecurity) peerNetwork(l net.Listener) peerport.TCP {
 	return peerport.TCP{Certs: s.certs, Refused: s.rejectionRecorder("peer"), Listener: l}
 }

@@ -1,5 +1,5 @@
-// Package server runs nodes and routers: it opens their ports, starts what is behind them, and stops
-// all in order. DESIGN.md has the goroutines.
+// Package server runs nodes and standalone routers. It opens their ports, starts their components and shuts them
+// down in the right order. DESIGN.md describes the lifecycle and the health probes.
 package server
 
 import (
@@ -21,36 +21,38 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// Service is one node with its HTTP servers, or a router without a node. Its process opens it; then
-// start it, before the process drains and closes it.
+// Service is a node or a standalone router, together with its HTTP servers. A Process opens the service's ports,
+// the caller starts the service, and the Process drains and closes it at shutdown.
 type Service struct {
-	Addresses       Addresses            // where it listens
-	Metrics         *prometheus.Registry // what /metrics shows
-	configuredAddrs Addresses            // as the settings have them: with names, and with 0 for any port
-	Demo            http.Handler         // for the console, set before the start; nil: this is no demo
+	Addresses       Addresses            // The addresses that the service listens on.
+	Metrics         *prometheus.Registry // The registry behind /metrics.
+	configuredAddrs Addresses            // The addresses from the settings, which may have hostnames and port 0.
+	// DemoHandler lets the console kill and restart nodes. It is nil except in "stockade dev --demo", and must be
+	// set before the start.
+	Demo http.Handler
 
 	process *Process
 	log     *slog.Logger
-	config  shard.Config // of the node, if it is one
+	config  shard.Config // Unused for a standalone router.
 
 	security  *portSecurity
-	listeners []net.Listener // http, ops and, for a node, peer
+	listeners []net.Listener // The data port, the admin port and, for a node, the peer port.
 	data, ops *httpServer
 
 	health          *health
 	consoleRecorder console.Recorder
-	history         *history.Recorder             // set when it serves
-	historyStore    atomic.Pointer[history.Store] // of a node
-	gossip          *gossipService                // nil when gossip is off
-	// closeBackend stops what is behind the HTTP servers: it completes requests in flight,
-	// transfers leadership, and closes. ctx bounds the first two.
+	history         *history.Recorder             // Set by startAPI.
+	historyStore    atomic.Pointer[history.Store] // The node's sales history. Nil for a standalone router.
+	gossip          *gossipService                // Nil when gossip is off.
+	// closeBackend stops the components behind the HTTP servers. It completes the requests in flight, transfers
+	// leadership and closes the components. ctx limits the first two steps.
 	closeBackend func(ctx context.Context) error
 
-	stopping chan struct{} // closed when the stop begins: later errors are no failures
+	stopping chan struct{} // Closed when draining begins. Later errors are not fatal.
 }
 
-// openService opens the listeners whose addresses are set, with TLS if there are certificates.
-// Until the service is started, the HTTP ports answer "not ready".
+// openService creates a service and opens a listener for each configured address, with TLS if tlsCerts is not nil.
+// The HTTP ports respond with "not ready" until the service has started.
 func (p *Process) openService(ctx context.Context, configured Addresses, tlsCerts *certs.Certs) (*Service, error) {
 	s := &Service{
 		process: p, log: p.Log, Metrics: NewRegistry(p.version), stopping: make(chan struct{}), configuredAddrs: configured,
@@ -70,7 +72,7 @@ func (p *Process) openService(ctx context.Context, configured Addresses, tlsCert
 		if tlsCerts.Plain() {
 			s.log.Warn("also accepting connections without TLS; restart without --accept-plain once all nodes, routers and clients use TLS")
 		}
-		var loggedExpiry time.Time // the end that the log has
+		var loggedExpiry time.Time // The expiry time that was last logged.
 		go s.reloadPeriodically("certificates", func() ([]any, error) {
 			changed, err := tlsCerts.Reload()
 			if end := tlsCerts.Ends(); time.Now().After(end) && !end.Equal(loggedExpiry) {
@@ -91,7 +93,11 @@ func (s *Service) listen(ctx context.Context, configured Addresses) error {
 	for _, port := range []struct {
 		name, addr string
 		chosen     *string
-	}{{"http", configured.HTTP, &s.Addresses.HTTP}, {"ops", configured.Ops, &s.Addresses.Ops}, {"peer", configured.Peer, &s.Addresses.Peer}} {
+	}{
+		{"http", configured.HTTP, &s.Addresses.HTTP},
+		{"ops", configured.Ops, &s.Addresses.Ops},
+		{"peer", configured.Peer, &s.Addresses.Peer},
+	} {
 		if port.addr == "" {
 			continue
 		}
@@ -105,26 +111,24 @@ func (s *Service) listen(ctx context.Context, configured Addresses) error {
 	return nil
 }
 
-// closeListeners closes the listeners that no server has taken over.
+// closeListeners closes all listeners, including those that no server has taken over.
 func (s *Service) closeListeners() {
 	for _, l := range s.listeners {
-		_ = l.Close() // the error that led here matters more
+		_ = l.Close() // A server may have closed the listener already.
 	}
 }
 
-// StartNode starts the node behind the HTTP servers. initial are the first nodes of its cluster, if the
-// settings don't name them. The order matters:
+// StartNode starts the node behind the HTTP servers. If initial is not empty, it replaces the list of initial nodes from
+// the settings. The components start in this order:
 //
-//  1. The listeners are open already (OpenNode, and the gossip's): a port in use is
-//     reported before anything runs, and free ports are known before the node advertises
-//     them.
-//  2. The node, with its data directory and its replicas. It may wait for other nodes. Then
-//     the gossip, which needs the cluster's ID.
-//  3. The router, which calls this node directly and others through their clients, as the
-//     node's own dispatcher does.
-//  4. The HTTP handlers, last.
+//  1. The listeners. OpenNode has opened all but the gossip port. Opening them first reports a port conflict before
+//     anything runs, and fixes random ports before the node advertises them.
+//  2. The node, with its data directory and its replicas. It may have to wait for other nodes.
+//  3. Gossip, which needs the cluster ID.
+//  4. The router, which shares the node's dispatcher. It calls this node directly and other nodes through their clients.
+//  5. The HTTP handlers.
 //
-// After an error the caller must still stop the service.
+// After an error, the caller must still stop the service.
 func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) error {
 	cfg := s.config
 	if len(initial) > 0 {
@@ -135,8 +139,12 @@ func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) 
 		return err
 	}
 	cfg.Network = s.security.peerNetwork(s.listeners[2])
-	cfg.Metrics, cfg.Logger, cfg.Version = s.Metrics, s.log, s.process.version
-	cfg.Movable, cfg.Samples, cfg.Memory = s.gossip != nil, s.consoleRecorder.Since, s.process.memory.Used
+	cfg.Metrics = s.Metrics
+	cfg.Logger = s.log
+	cfg.Version = s.process.version
+	cfg.Movable = s.gossip != nil
+	cfg.Samples = s.consoleRecorder.Since
+	cfg.Memory = s.process.memory.Used
 	cfg.History = func(ctx context.Context, request []byte) ([]byte, error) {
 		return s.historyStore.Load().Answer(ctx, request)
 	}
@@ -151,7 +159,8 @@ func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) 
 		defer cfg.Traces.Flush(ctx)
 		return errors.Join(node.Close(ctx), s.historyStore.Load().Close())
 	}
-	store, err := history.OpenStore(cfg.DataDir, s.log) // it is this node's by now
+	// This is safe now, because the node has locked the data directory.
+	store, err := history.OpenStore(cfg.DataDir, s.log)
 	if err != nil {
 		return err
 	}
@@ -162,12 +171,20 @@ func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) 
 		return err
 	}
 	return s.startAPI(backend{
-		dispatcher: node.Dispatcher(), levels: node.LevelTable(), members: node,
-		self: node.ID(), node: node.Local(), backups: nodeBackups{node}, onSecretChange: node.OnSecret, busySKUs: node.Busy, traces: cfg.Traces,
+		dispatcher:     node.Dispatcher(),
+		levels:         node.LevelTable(),
+		members:        node,
+		traces:         cfg.Traces,
+		self:           node.ID(),
+		node:           node.Local(),
+		backups:        nodeBackups{node},
+		onSecretChange: node.OnSecret,
+		busySKUs:       node.Busy,
 	})
 }
 
-// setAdvertisedAddrs fills in the HTTP addresses that the node tells to others, where none are set.
+// setAdvertisedAddrs sets the addresses in cfg that the node advertises to clients and other nodes. It keeps the
+// values of --http-advertise and --ops-advertise.
 func (s *Service) setAdvertisedAddrs(cfg *shard.Config) (err error) {
 	if cfg.HTTP == "" {
 		cfg.HTTP, err = advertisedAddr(s.Addresses.HTTP, s.configuredAddrs.HTTP)
@@ -184,7 +201,8 @@ func (s *Service) setAdvertisedAddrs(cfg *shard.Config) (err error) {
 	return err
 }
 
-// forwardFailure reports a part's failure, unless the service is being stopped.
+// forwardFailure waits for a component's fatal error and passes it to the Process. It returns without doing so once
+// the service is stopping.
 func (s *Service) forwardFailure(failed <-chan error) {
 	select {
 	case err := <-failed:
@@ -196,18 +214,19 @@ func (s *Service) forwardFailure(failed <-chan error) {
 	}
 }
 
-// The stop reverses the start, in three steps, because in dev no node may close while another
-// has requests in flight:
+// Shutdown has three steps. The Process completes each step for all services before it starts the next one, because in
+// "stockade dev" no node may close while another has requests in flight.
 //
-//   1. leave: /readyz fails, and each answer closes its connection. Requests are taken as before,
-//      because load balancers need some seconds to notice.
-//   2. drain: the listener closes, and requests in flight complete.
-//   3. close: the node transfers its leaderships and closes. The administration port closes
-//      last, so that probes can observe the stop.
+//   1. markStopping: /readyz fails, and each response closes its connection. The service still accepts requests,
+//      because load balancers need a few seconds to notice.
+//   2. drain: the data port closes, and the requests in flight complete.
+//   3. close: the node transfers leadership of its shards and closes. The admin port closes last, so that probes can
+//      observe the shutdown.
 //
-// The last two are graceful until ctx ends, and cut off what is left.
+// The last two steps are graceful until ctx is canceled. They then abort the remaining work.
 
-// markStopping reports whether there may be load balancers that have to notice.
+// markStopping makes /readyz fail and makes each response on the data port close its connection. It reports whether
+// a load balancer has probed this service.
 func (s *Service) markStopping() (behindLoadBalancer bool) {
 	s.data.gate.closeConnections.Store(true)
 	if s.health == nil {
@@ -217,24 +236,26 @@ func (s *Service) markStopping() (behindLoadBalancer bool) {
 	return s.health.behindLoadBalancer.Load()
 }
 
+// drain closes the data port and waits for the requests in flight until ctx is canceled.
 func (s *Service) drain(ctx context.Context) error {
 	close(s.stopping)
-	s.markStopping() // a service that is killed has not done so yet
+	s.markStopping() // Kill calls drain without the first step.
 	if err := s.data.stop(ctx); err != nil {
 		return fmt.Errorf("some in-flight requests were aborted: %w", err)
 	}
 	return nil
 }
 
+// close stops the backend, leaves the gossip and closes the admin port.
 func (s *Service) close(ctx context.Context) error {
 	var errs []error
 	if s.history != nil {
-		s.history.Wait() // it still tells the nodes
+		s.history.Wait() // The recorder still sends its last rows to the nodes.
 	}
 	if s.closeBackend != nil {
 		errs = append(errs, s.closeBackend(ctx))
 	}
-	errs = append(errs, s.gossip.close()) // last: it announces the new leaders
+	errs = append(errs, s.gossip.close()) // Gossip closes after the node, because it announces the new leaders.
 	errs = append(errs, s.ops.stop(ctx))
 	s.closeListeners()
 	return errors.Join(errs...)

@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// waitLogInterval is the least time between two log lines about what a start waits for.
+// waitLogInterval is the minimum time between two log messages about what startup is waiting for.
 const waitLogInterval = 5 * time.Second
 
-// retry calls f every pause until it succeeds or ctx ends, and has its error told every waitLogInterval.
+// retry calls f once per interval until f succeeds or ctx is canceled. It passes the latest error to report at most
+// once per waitLogInterval.
 func retry(ctx context.Context, interval time.Duration, f func() error, report func(error)) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -31,11 +32,12 @@ func retry(ctx context.Context, interval time.Duration, f func() error, report f
 	}
 }
 
-// fileReloadInterval is how often files are looked at that may change while a service runs.
+// fileReloadInterval is how often a service checks its certificate and gossip key files for changes.
 const fileReloadInterval = 2 * time.Second
 
-// reloadPeriodically reloads files that have changed, until the service stops. reload returns what is new, for the
-// log, and nothing if they are as before. After an error the previous ones stay in use.
+// reloadPeriodically calls reload every fileReloadInterval until the service stops. what names the files in log
+// messages. reload returns log attributes if the files have changed, and nil otherwise. After an error, the
+// previous contents stay in use.
 func (s *Service) reloadPeriodically(what string, reload func() (logAttrs []any, err error)) {
 	tick := time.NewTicker(fileReloadInterval)
 	defer tick.Stop()
@@ -57,7 +59,8 @@ func (s *Service) reloadPeriodically(what string, reload func() (logAttrs []any,
 		if err.Error() != lastErr {
 			lastErr, failures = err.Error(), 0
 		}
-		if failures++; failures == 2 { // the first time, the files may just be written
+		failures++
+		if failures == 2 { // A single failure may only mean that the files were being written.
 			s.log.Error("cannot reload the "+what+"; keeping the previous ones", "error", WithOwner(err))
 		}
 	}

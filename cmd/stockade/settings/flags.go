@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// flagValue keeps a flag as text, so that the same rules check all sources.
+// flagValue is a pflag.Value that stores a flag as text, so that flags are validated like all other sources.
 type flagValue struct {
 	text        string
 	placeholder string
@@ -24,7 +24,7 @@ func (v *flagValue) Set(text string) error {
 // String implements pflag.Value.
 func (v *flagValue) String() string { return v.text }
 
-// Type implements pflag.Value; help shows it as the placeholder, but for "bool".
+// Type implements pflag.Value. The help text shows the type as the flag's placeholder, unless the type is "bool".
 func (v *flagValue) Type() string {
 	if v.placeholder == "" {
 		return "bool"
@@ -32,22 +32,23 @@ func (v *flagValue) Type() string {
 	return v.placeholder
 }
 
-// AddFlags gives a command one flag per setting in scope, and --config. The shell completes
-// those that have few values, or name a file or a directory.
+// AddFlags adds one flag for each setting in a scope to cmd, plus --config. It registers shell completion for
+// settings that have a fixed set of values or name a file or directory.
 func AddFlags(cmd *cobra.Command, s Scope) {
 	for _, setting := range settingsInScope(s) {
 		v := &flagValue{text: setting.defaultFor(s), placeholder: setting.Kind.Arg, isList: setting.isList}
 		f := cmd.Flags().VarPF(v, setting.Name, "", setting.Help)
 		if setting.Kind.Arg == "" {
-			f.NoOptDefVal = "true" // --insecure alone means true
+			f.NoOptDefVal = "true" // For example, --insecure alone means true.
 		}
 		if setting.Unset != "" && s != ForDev {
-			f.DefValue = setting.Unset // for the help text
+			f.DefValue = setting.Unset // This affects only the help text.
 		}
-		// These can't fail: the flag exists.
+		// These calls cannot fail, because the flag exists.
 		switch {
 		case len(setting.Kind.allowedValues) > 0:
-			_ = cmd.RegisterFlagCompletionFunc(setting.Name, cobra.FixedCompletions(setting.Kind.allowedValues, cobra.ShellCompDirectiveNoFileComp))
+			complete := cobra.FixedCompletions(setting.Kind.allowedValues, cobra.ShellCompDirectiveNoFileComp)
+			_ = cmd.RegisterFlagCompletionFunc(setting.Name, complete)
 		case setting.Kind.Arg == "DIR":
 			_ = cmd.MarkFlagDirname(setting.Name)
 		case setting.Kind.Arg == "FILE":
@@ -57,7 +58,7 @@ func AddFlags(cmd *cobra.Command, s Scope) {
 	for _, old := range deprecatedSettings {
 		if old.Scope&s != 0 {
 			cmd.Flags().String(old.Name, "", old.Help)
-			_ = cmd.Flags().MarkDeprecated(old.Name, old.Help) // it exists
+			_ = cmd.Flags().MarkDeprecated(old.Name, old.Help) // The flag exists.
 		}
 	}
 	cmd.Flags().String(configKey, "", "read settings from a YAML `FILE` whose keys are the flag names")

@@ -21,15 +21,17 @@ import (
 
 const maxShards = allocator.MaxShards
 
-// MaxIDLen is the limit that formation has for a node's ID.
+// MaxIDLen is the maximum length of a node ID. It matches the limit in package clusterconfig.
 const MaxIDLen = 63
 
-// Kind is what a setting's text must look like.
+// Kind is the type of a setting. It defines which texts are valid values.
 type Kind struct {
-	Arg           string   // placeholder in help
-	allowedValues []string // the only values, if there are few, whatever their case
-	verbatim      bool     // it is a name: its text stays as it is written, where YAML sees a number too
-	// validate tells what text must be, as the end of a sentence ("must be …").
+	Arg string // The placeholder for the value in help texts. Empty for a boolean.
+	// The values of an enumeration, which are matched without regard to case.
+	allowedValues []string
+	// True if the text is kept as written, even if YAML would parse it as a number.
+	verbatim bool
+	// validate returns an error for an invalid text. The message completes a sentence, as in "must be an integer".
 	validate func(text string) error
 }
 
@@ -55,11 +57,12 @@ var (
 	optionalURLKind   = Kind{Arg: "URL", validate: checkOptionalURL}
 )
 
+// textKind returns a Kind that accepts any text. arg is the placeholder in help texts.
 func textKind(arg string) Kind {
 	return Kind{Arg: arg, verbatim: true, validate: func(string) error { return nil }}
 }
 
-// intKind takes whole numbers from low to high.
+// intKind returns a Kind that accepts integers from low to high.
 func intKind(low, high int) Kind {
 	return Kind{Arg: "N", validate: func(text string) error {
 		n, err := strconv.Atoi(text)
@@ -70,7 +73,7 @@ func intKind(low, high int) Kind {
 	}}
 }
 
-// durationKind takes spans from low to high.
+// durationKind returns a Kind that accepts durations from low to high.
 func durationKind(low, high time.Duration) Kind {
 	example := formatDuration(high)
 	for _, longer := range []string{"30s", "15m", "60d"} {
@@ -87,18 +90,22 @@ func durationKind(low, high time.Duration) Kind {
 	}}
 }
 
-// durationTermPattern is a number with its unit.
+// durationTermPattern matches one number and its unit at the start of a duration, such as "15 minutes".
 var durationTermPattern = regexp.MustCompile(`^\s*(\d{1,9}(?:\.\d{1,9})?)\s*([a-zµ]+)`)
 
-// durationUnits are written short, or as words.
+// durationUnits maps the abbreviations and singular names of time units to their lengths.
 var durationUnits = map[string]time.Duration{
-	"ms": time.Millisecond, "s": time.Second, "sec": time.Second, "second": time.Second, "m": time.Minute, "min": time.Minute, "minute": time.Minute,
-	"h": time.Hour, "hr": time.Hour, "hour": time.Hour, "d": 24 * time.Hour, "day": 24 * time.Hour, "w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
+	"ms": time.Millisecond,
+	"s":  time.Second, "sec": time.Second, "second": time.Second,
+	"m": time.Minute, "min": time.Minute, "minute": time.Minute,
+	"h": time.Hour, "hr": time.Hour, "hour": time.Hour,
+	"d": 24 * time.Hour, "day": 24 * time.Hour,
+	"w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
 }
 
 var errInvalidDuration = errors.New("must be a duration such as 30s, 15 minutes or 1d")
 
-// parseDuration reads a duration as Go or people write it: 1h30m, 15 minutes, 1d.
+// parseDuration parses a duration in Go's syntax or in a more lenient one, such as "1h30m", "15 minutes" or "1d".
 func parseDuration(text string) (time.Duration, error) {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d, nil
@@ -111,7 +118,8 @@ func parseDuration(text string) (time.Duration, error) {
 		}
 		unit := cmp.Or(durationUnits[part[2]], durationUnits[strings.TrimSuffix(part[2], "s")])
 		n, err := strconv.ParseFloat(part[1], 64)
-		if sum += n * float64(unit); err != nil || unit == 0 || sum > math.MaxInt64/2 {
+		sum += n * float64(unit)
+		if err != nil || unit == 0 || sum > math.MaxInt64/2 {
 			return 0, errInvalidDuration
 		}
 		rest = rest[len(part[0]):]
@@ -122,7 +130,7 @@ func parseDuration(text string) (time.Duration, error) {
 	return time.Duration(sum), nil
 }
 
-// formatDuration writes a duration as people do: 15m, 30d.
+// formatDuration formats a duration compactly, such as "15m" or "30d".
 func formatDuration(d time.Duration) string {
 	const day = 24 * time.Hour
 	if d >= day && d%day == 0 {
@@ -138,7 +146,8 @@ func formatDuration(d time.Duration) string {
 	return text
 }
 
-// Span is a flag for a duration, which is not negative.
+// DurationFlag is a pflag.Value for a duration. It accepts the same syntax as settings, such as "15 minutes" or
+// "1d". It does not reject negative durations.
 type Span time.Duration
 
 // Set implements pflag.Value.
@@ -167,7 +176,8 @@ func oneOfValidator(values ...string) func(string) error {
 	}
 }
 
-// canonicalValue gives a value as the list has it; "": it is not there.
+// canonicalValue returns the element of values that equals text when case is ignored. It returns "" if there is
+// none.
 func canonicalValue(values []string, text string) string {
 	if i := slices.IndexFunc(values, func(v string) bool { return strings.EqualFold(v, text) }); i >= 0 {
 		return values[i]
@@ -175,7 +185,7 @@ func canonicalValue(values []string, text string) string {
 	return ""
 }
 
-// identifierKind takes a node's name.
+// identifierKind returns a Kind that accepts a valid ID, such as that of a node or zone, or an empty text.
 func identifierKind(arg string) Kind {
 	return Kind{Arg: arg, verbatim: true, validate: func(text string) error {
 		if text == "" || ValidID(text) {
@@ -185,6 +195,7 @@ func identifierKind(arg string) Kind {
 	}}
 }
 
+// ValidID reports whether s consists of 1 to MaxIDLen letters, digits, dashes or underscores.
 func ValidID(s string) bool {
 	return s != "" && len(s) <= MaxIDLen && strings.Trim(s,
 		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-") == ""
@@ -204,10 +215,16 @@ func checkAddress(text string) error {
 	return nil
 }
 
-// checkAdvertiseAddr takes an address to connect to, not one to listen on.
+// checkAdvertiseAddr accepts an address that other machines can connect to, or an empty text. Unlike a listen
+// address, the address needs a specific host and a nonzero port.
 func checkAdvertiseAddr(text string) error {
+	if text == "" {
+		return nil
+	}
 	host, port, err := net.SplitHostPort(text)
-	if text != "" && (err != nil || checkAddress(text) != nil || host == "" || net.ParseIP(host).IsUnspecified() || strings.Trim(port, "0") == "") {
+	anyHost := host == "" || net.ParseIP(host).IsUnspecified()
+	anyPort := strings.Trim(port, "0") == ""
+	if err != nil || checkAddress(text) != nil || anyHost || anyPort {
 		return errUnreachableAddress
 	}
 	return nil
@@ -229,7 +246,7 @@ func checkAddresses(text string) error {
 	return nil
 }
 
-// parseNetworks reads CIDR,...; an empty text is an empty list.
+// parseNetworks parses a comma-separated list of networks in CIDR notation. An empty text is an empty list.
 func parseNetworks(text string) ([]netip.Prefix, error) {
 	var networks []netip.Prefix
 	for _, item := range splitList(text) {
@@ -252,7 +269,7 @@ func checkURLs(text string) error {
 	return nil
 }
 
-// checkOptionalURL takes one URL, or none.
+// checkOptionalURL accepts a single URL or an empty text.
 func checkOptionalURL(text string) error {
 	if text == "" {
 		return nil
@@ -263,7 +280,7 @@ func checkOptionalURL(text string) error {
 	return checkURLs(text)
 }
 
-// parseMembers reads ID=ADDR,...; an empty text is an empty list.
+// parseMembers parses a comma-separated list of ID=ADDR pairs. An empty text is an empty list.
 func parseMembers(text string) ([]clusterconfig.Peer, error) {
 	var members []clusterconfig.Peer
 	for _, item := range splitList(text) {
@@ -279,13 +296,13 @@ func parseMembers(text string) ([]clusterconfig.Peer, error) {
 	return members, nil
 }
 
-// Seed is stock that dev creates.
+// Seed is a SKU with its initial stock, which "stockade dev" creates at startup.
 type Seed struct {
 	SKU   allocator.SKU
 	Units allocator.Quantity
 }
 
-// parseSeeds reads SKU=UNITS,... or "none".
+// parseSeeds parses a comma-separated list of SKU=UNITS pairs, or the word "none".
 func parseSeeds(text string) ([]Seed, error) {
 	if text == "none" {
 		return nil, nil
@@ -306,7 +323,7 @@ func parseSeeds(text string) ([]Seed, error) {
 	return seeds, nil
 }
 
-// splitList cuts a comma-separated list; an empty text has no items.
+// splitList splits a comma-separated list and trims the items. An empty text has no items.
 func splitList(text string) []string {
 	if text == "" {
 		return nil

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -16,19 +15,20 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// configKey names the configuration file itself: by --config or
-// STOCKADE_CONFIG, never in the file.
+// configKey is the setting that names the configuration file. It can be set with --config or STOCKADE_CONFIG, but
+// not in the file itself.
 const configKey = "config"
 
 const defaultOrigin = "default"
 
-// logFormatKey is the setting that LogsJSON looks for.
+// logFormatKey is the name of the setting that selects the log format.
 const logFormatKey = "log-format"
 
-// Load merges all sources; flags win over the environment, that over the
-// file, that over defaults. A key that no command knows, or a malformed value,
-// is an error even where a stronger source overrides it: else it would surface
-// on the day when that one is removed.
+// Load returns the settings of a scope. In order of precedence, the sources are flags, environment variables, the
+// configuration file and defaults.
+//
+// An unknown key or an invalid value is an error even if another source overrides it. Otherwise, the mistake would
+// surface only when the override is removed.
 func Load(flags *pflag.FlagSet, s Scope) (Values, error) {
 	all, err := readSources(flags)
 	if err != nil {
@@ -47,13 +47,13 @@ func Load(flags *pflag.FlagSet, s Scope) (Values, error) {
 	return merged, nil
 }
 
-// LogsJSON reports whether a command's log is JSON, also when something else in the settings is wrong: what that is
-// must be in the log too.
+// LogsJSON reports whether a command's log format is JSON. It works even if other settings are invalid, so that
+// their error can be logged in the right format.
 func LogsJSON(flags *pflag.FlagSet) bool {
 	if flags.Lookup(logFormatKey) == nil {
-		return false // it has no log
+		return false // The command has no log.
 	}
-	all, _ := readSources(flags) // a file that can't be read says nothing
+	all, _ := readSources(flags) // An unreadable file contributes no values.
 	for _, src := range slices.Backward(all) {
 		if format, given := src.values[logFormatKey]; given {
 			return strings.EqualFold(fmt.Sprint(format), "json")
@@ -62,7 +62,8 @@ func LogsJSON(flags *pflag.FlagSet) bool {
 	return false
 }
 
-// readSources reads all sources but the defaults, the strongest last. After an error the file has no values.
+// readSources returns the configuration file, the environment and the flags, in increasing order of precedence. If
+// the file cannot be read, it returns the sources together with the error.
 func readSources(flags *pflag.FlagSet) ([]source, error) {
 	environment, given := envSource(), flagSource(flags)
 	var path, from string
@@ -76,16 +77,16 @@ func readSources(flags *pflag.FlagSet) ([]source, error) {
 	return []source{configured, environment, given}, err
 }
 
-// source is one place that settings come from.
+// source holds the settings from the flags, the environment or the configuration file.
 type source struct {
 	values          map[string]any
-	rawScalars      map[string]string       // what values were in the file, before YAML took some for numbers
-	describeOrigin  func(key string) string // where a key was given, for origins and errors
-	unknownKeyError func(key string) error  // the error for a key that no command knows
+	rawScalars      map[string]string       // The file's values as written, before YAML parsed them.
+	describeOrigin  func(key string) string // Says where a key was set.
+	unknownKeyError func(key string) error  // Builds the error for an unknown key.
 }
 
-// fileSource reads the YAML file at path, if any. from is the flag or variable
-// that named the file.
+// fileSource reads the YAML file at path. It returns an empty source if path is empty. from describes the flag or
+// variable that named the file, for error messages.
 func fileSource(path, from string) (source, error) {
 	src := source{
 		describeOrigin: func(string) string { return "file " + path },
@@ -112,7 +113,7 @@ func fileSource(path, from string) (source, error) {
 	return src, nil
 }
 
-// parseYAML reads YAML.
+// parseYAML fills the source with the keys of a YAML document.
 func (src *source) parseYAML(text []byte) error {
 	var document yaml.Node
 	if err := yaml.Unmarshal(text, &document); err != nil || len(document.Content) == 0 {
@@ -143,7 +144,7 @@ func envSource() source {
 		},
 	}
 	for _, variable := range os.Environ() {
-		// STOCKADE_URL is what shops call the address of their cluster, often in the same shell.
+		// STOCKADE_URL is not a setting. Applications often use it for their cluster's address, in the same shell.
 		if name, text, _ := strings.Cut(variable, "="); strings.HasPrefix(name, envPrefix) && name != "STOCKADE_URL" {
 			src.values[strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, envPrefix)), "_", "-")] = text
 		}
@@ -151,8 +152,7 @@ func envSource() source {
 	return src
 }
 
-// flagSource holds the flags that were given; cobra has refused unknown ones
-// already.
+// flagSource returns the setting flags that the user passed. cobra has already rejected unknown flags.
 func flagSource(flags *pflag.FlagSet) source {
 	src := source{values: make(map[string]any), describeOrigin: func(key string) string { return "flag --" + key }}
 	flags.Visit(func(f *pflag.Flag) {
@@ -163,19 +163,8 @@ func flagSource(flags *pflag.FlagSet) source {
 	return src
 }
 
-// dropDeprecated removes the settings of earlier versions, and says so where they had an effect.
-func (src source) dropDeprecated(out io.Writer, s Scope) {
-	for _, old := range deprecatedSettings {
-		if _, given := src.values[old.Name]; given && old.Scope&s != 0 {
-			fmt.Fprintf(out, "Setting %s (%s) has been deprecated, %s\n", old.Name, src.describeOrigin(old.Name), old.Help)
-		}
-		delete(src.values, old.Name)
-	}
-}
-
-// mergeInto checks a source and copies the settings in scope into merged.
-// Settings of other commands are checked and skipped, so that one file can serve
-// a whole cluster.
+// mergeInto validates the source and copies the settings of a scope into merged. It validates and then skips the
+// settings of other commands, so that one file can serve a whole cluster.
 func (src source) mergeInto(merged Values, s Scope) error {
 	for _, key := range slices.Sorted(maps.Keys(src.values)) {
 		setting := findSetting(key)
@@ -210,7 +199,8 @@ var (
 	errNotList   = errors.New("must be a string, number or boolean, or a list of these")
 )
 
-// yamlToFlagText turns a YAML value into the text that a flag would have.
+// yamlToFlagText converts a decoded YAML value to the text that the equivalent flag would have. It joins a YAML
+// sequence with commas if list is true.
 func yamlToFlagText(v any, list bool) (string, error) {
 	items, isList := v.([]any)
 	if isList && list {

@@ -1,5 +1,5 @@
-// Package settings has what users can set, and reads it from flags, the environment, a file and
-// defaults.
+// Package settings defines the configuration settings of all commands, and loads them from flags, environment
+// variables, a YAML file and defaults.
 package settings
 
 import (
@@ -11,37 +11,37 @@ import (
 	"stockade/shard"
 )
 
-// Scope says which commands know a setting.
+// Scope is a bit set of the commands that accept a setting.
 type Scope uint8
 
+// The scopes of the commands.
 const (
 	ForDev Scope = 1 << iota
 	ForNode
 	ForRouter
-	ForCommands // that ask a running node
-	ForDoctor   // beside those of all commands
+	ForCommands // CLI commands that call the API of a running cluster.
+	ForDoctor   // "stockade doctor" and "stockade support", in addition to ForCommands.
 
 	forCluster = ForDev | ForNode
 	forServers = ForDev | ForNode | ForRouter
 	ForAll     = forServers | ForCommands
 )
 
-// Setting is one thing a user can set. Its name is the same everywhere:
-// --data-dir on the command line, STOCKADE_DATA_DIR in the environment, data-dir
-// in the configuration file.
+// Setting defines one configuration setting. All sources derive their names from Name, such as --data-dir on the
+// command line, STOCKADE_DATA_DIR in the environment, and data-dir in the configuration file.
 type Setting struct {
 	Name    string
 	Scope   Scope
 	Kind    Kind
-	Default string // the default, as a user would write it; "" for none
-	Unset   string // what node and router use when it is not set, for the help text
-	Help    string // one sentence for the help text and docs/configuration.md
-	isList  bool   // may be repeated, or given as a comma-separated list
-	// DevDefault is the default for dev where that differs.
+	Default string // The default value as a user would write it, or "" if there is none.
+	Unset   string // Describes what nodes and routers use if the setting is not set.
+	Help    string // The description in the help text and in docs/configuration.md.
+	isList  bool   // True if the flag may be repeated, or may have a comma-separated list.
+	// DevDefault overrides Default for "stockade dev" if it is not empty.
 	DevDefault string
 }
 
-// defaultFor is the default for the commands of a scope.
+// defaultFor returns the setting's default value in a scope.
 func (s *Setting) defaultFor(c Scope) string {
 	if c == ForDev && s.DevDefault != "" {
 		return s.DevDefault
@@ -49,39 +49,38 @@ func (s *Setting) defaultFor(c Scope) string {
 	return s.Default
 }
 
-// EnvName is a setting's name in the environment.
+// EnvName returns the name of a setting's environment variable.
 func EnvName(name string) string {
 	return envPrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 
-// envPrefix begins every environment variable that is a setting.
+// envPrefix is the prefix of every environment variable that is a setting.
 const envPrefix = "STOCKADE_"
 
-// Limits that a type alone does not imply.
+// These constants limit the values of individual settings.
 const (
-	// MaxDevNodes keeps `dev` within what one machine runs: every node carries a
-	// replica of every shard and fsyncs for itself.
+	// MaxDevNodes limits the nodes of "stockade dev" to what one machine can run. Each node holds its own replicas
+	// and does its own fsyncs.
 	MaxDevNodes = 9
-	// maxStopTimeout is below the time after which service managers kill
-	// (systemd: 90 s), so that the reason for a slow stop is still logged.
+	// maxStopTimeout is shorter than the time after which service managers kill a process (90 s for systemd), so
+	// that the reason for a slow shutdown is still logged.
 	maxStopTimeout = 60 * time.Second
-	// minRetention is longer than clients retry a request; maxRetention is the
-	// state machine's limit.
+	// minRetention is longer than the time for which clients retry a request. maxRetention and maxReturnsFor are
+	// the limits of the ledger.
 	minRetention  = time.Minute
 	maxRetention  = time.Duration(allocator.MaxRetention) * time.Millisecond
 	maxReturnsFor = time.Duration(allocator.MaxReturnsFor) * time.Millisecond
-	// Below minSnapshotEntries snapshots would hold next to nothing; above
-	// maxSnapshotEntries a restart, which applies them all again, would take too
-	// long.
+	// Below minSnapshotEntries, snapshots would be taken for almost no new data. Above maxSnapshotEntries, a
+	// restart would take too long, because it replays all entries since the last snapshot.
 	minSnapshotEntries = 100
 	maxSnapshotEntries = 1_000_000
 )
 
-// devShards is for three nodes on one machine and one disk, where every replica
-// fsyncs for itself: few shards make large batches.
+// devShards is the default number of shards for "stockade dev". All nodes share one disk there, and fewer shards
+// mean larger batches and fewer fsyncs.
 const devShards = "2"
 
-// All has every setting, in the order of help and documentation.
+// All lists every setting, in the order in which the documentation shows them.
 var All = []Setting{
 	{Name: "http", Scope: forServers, Kind: listenAddrKind, Default: "127.0.0.1:8400",
 		Help: "listen address of the data port, which serves the reservation API"},
@@ -113,12 +112,14 @@ var All = []Setting{
 		Help: "total number of shards. Fixed when the cluster is created"},
 	{Name: "in-use", Scope: forCluster, Kind: intKind(1, maxShards), Default: "1",
 		Help: "number of active shards in a new cluster. Ignored after the cluster is created. With stockade dev --demo, all shards are active by default"},
-	{Name: "retention", Scope: forCluster, Kind: durationKind(minRetention, maxRetention), Default: formatDuration(shard.DefaultConfig().Retention),
-		Help: "retention period: minimum time for which the full record of a confirmed, canceled or expired reservation is kept. Fixed when the cluster is created"},
+	{Name: "retention", Scope: forCluster, Kind: durationKind(minRetention, maxRetention),
+		Default: formatDuration(shard.DefaultConfig().Retention),
+		Help:    "retention period: minimum time for which the full record of a confirmed, canceled or expired reservation is kept. Fixed when the cluster is created"},
 	{Name: "returns-for", Scope: forCluster, Kind: durationKind(minRetention, maxReturnsFor), Default: "60d",
 		Help: "return window: how long sold units can be returned, and how long the idempotency keys of sales and stock movements are kept. To shorten the window of an existing cluster, use stockade cluster set instead"},
-	{Name: "snapshot-entries", Scope: forCluster, Kind: intKind(minSnapshotEntries, maxSnapshotEntries), Default: strconv.FormatUint(shard.DefaultConfig().Storage.SnapshotAfter, 10),
-		Help: "number of new log entries that triggers a shard snapshot (checked every 30 to 60 s). The same number of entries stays in the log after a snapshot, so that slow replicas can catch up"},
+	{Name: "snapshot-entries", Scope: forCluster, Kind: intKind(minSnapshotEntries, maxSnapshotEntries),
+		Default: strconv.FormatUint(shard.DefaultConfig().Storage.SnapshotAfter, 10),
+		Help:    "number of new log entries that triggers a shard snapshot (checked every 30 to 60 s). The same number of entries stays in the log after a snapshot, so that slow replicas can catch up"},
 	{Name: "id", Scope: ForNode | ForRouter, Kind: identifierKind("ID"),
 		Help: "permanent node ID. Required on the first start and verified on later starts. A router defaults to its hostname plus a random suffix"},
 	{Name: "initial-cluster", Scope: ForNode | ForRouter, Kind: memberListKind, isList: true,
@@ -151,13 +152,7 @@ var All = []Setting{
 		Help: "base URL of the admin port. The default uses https if --certs is set. If you list several URLs, a command tries the next one when a node is unreachable. The health and bench commands are exceptions, and do not fail over"},
 }
 
-// deprecatedSettings are settings of earlier versions that have no effect any more. Old command lines, environments and
-// files still work with them; Help says what became of them.
-var deprecatedSettings = []Setting{
-	{Name: "log-store", Scope: forCluster, Help: "it has no effect because all replicas on a node share one write-ahead log"},
-}
-
-// findSetting finds a setting; nil when there is none.
+// findSetting returns the setting with the given name, or nil if there is none.
 func findSetting(name string) *Setting {
 	for i := range All {
 		if All[i].Name == name {
@@ -167,7 +162,7 @@ func findSetting(name string) *Setting {
 	return nil
 }
 
-// settingsInScope lists the settings that commands of a scope know.
+// settingsInScope returns the settings that the commands of a scope accept.
 func settingsInScope(s Scope) []*Setting {
 	var matching []*Setting
 	for i := range All {

@@ -24,12 +24,12 @@ func TestNearestSetting(t *testing.T) {
 	}
 }
 
-// TestSettingsAreWellFormed checks the table itself.
+// TestSettingsAreWellFormed checks that each setting has a unique name, a valid default, a scope and a help text.
 func TestSettingsAreWellFormed(t *testing.T) {
 	seen := make(map[string]bool)
 	for _, s := range All {
 		if seen[s.Name] {
-			t.Errorf("%s is there twice", s.Name)
+			t.Errorf("%s is defined twice", s.Name)
 		}
 		seen[s.Name] = true
 		if err := s.Kind.validate(s.Default); err != nil {
@@ -41,17 +41,16 @@ func TestSettingsAreWellFormed(t *testing.T) {
 	}
 }
 
-// Memory limits for loading settings. The settings of all sources took 43 KiB. Each [ of a
-// deeply nested list took 590 bytes, for an event and a node of the YAML parser, which
-// gives up on repeated aliases after some 250 KiB. A flag is only copied and cut into
-// items, which took 25 bytes per byte.
+// These constants limit the bytes that loading settings may allocate. Loading all sources took 43 KiB. Each "[" of
+// a deeply nested list took 590 bytes in the YAML parser, which also gives up on repeated aliases after about 250
+// KiB. A flag is only copied and split into items, which took 25 bytes per input byte.
 const (
 	configAllocPerByte, configAllocBase = 1536, 512 << 10
 	flagAllocPerByte                    = 64
 )
 
-// FuzzConfigFile reads a configuration file. Accepted settings must be usable: the typed
-// getters panic on unchecked values.
+// FuzzConfigFile loads arbitrary configuration files. Accepted settings must be usable, because the typed getters
+// panic on invalid values.
 func FuzzConfigFile(f *testing.F) {
 	f.Add("http: 127.0.0.1:0\nshards: 4\ninitial-cluster: [a=h:1, b=h:2]\n")
 	f.Add("shards: 4.5\nstop-timeout: 1e9\n")
@@ -82,7 +81,7 @@ func FuzzConfigFile(f *testing.F) {
 	})
 }
 
-// readAllSettings reads every setting as the type it has.
+// readAllSettings reads every setting with the getter for its type.
 func readAllSettings(s Values) {
 	for name := range s {
 		switch arg := findSetting(name).Kind.Arg; {
@@ -100,7 +99,7 @@ func readAllSettings(s Values) {
 	}
 }
 
-// FuzzSettings gives one setting as a flag; the environment is read the same way. Accepted
+// FuzzSettings passes one arbitrary setting as a flag, which is validated like an environment variable. Accepted
 // settings must be usable.
 func FuzzSettings(f *testing.F) {
 	f.Add("initial-cluster", "a=h:1,b=h:2")
@@ -127,7 +126,8 @@ func FuzzSettings(f *testing.F) {
 	})
 }
 
-// TestLenientValueSyntax: names stay as they are written, and what can mean one thing only is taken.
+// TestLenientValueSyntax checks that names keep their spelling even if they look like numbers, and that unambiguous
+// variants of other values are accepted.
 func TestLenientValueSyntax(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "stockade.yaml")
 	file := "id: 010\nzone: 1e3\ninitial-cluster: 010=10.0.0.1:8402\nlog-level: INFO\ninsecure: True\nshards: 0x3\nstop-timeout: 45 seconds\nretention: 0.5 hours\nreturns-for: 1 week 2d\n"
@@ -144,25 +144,25 @@ func TestLenientValueSyntax(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s.Text("id") != "010" || s["id"].Former != "8" || s.Text("zone") != "1e3" || s.Text("log-level") != "info" || !s.Yes("insecure") || s.Number("shards") != 3 {
-		t.Errorf("%+v", s)
+		t.Errorf("Load returned %+v, want the names as written and the other values normalized", s)
 	}
 	if s.Span("stop-timeout") != 45*time.Second || s.Span("retention") != 30*time.Minute || s.Span("returns-for") != 9*24*time.Hour {
-		t.Errorf("%v, %v, %v", s.Span("stop-timeout"), s.Span("retention"), s.Span("returns-for"))
+		t.Errorf("got the durations %v, %v and %v, want 45 seconds, 30 minutes and 9 days", s.Span("stop-timeout"), s.Span("retention"), s.Span("returns-for"))
 	}
-	for _, setting := range All { // an error's example must be allowed
+	for _, setting := range All { // The example in an error message must be a valid value.
 		if _, example, ok := strings.Cut(fmt.Sprint(setting.Kind.validate("soon")), "such as "); ok && setting.Kind.Arg == "SPAN" && setting.Kind.validate(example) != nil {
-			t.Errorf("%s: %v", setting.Name, setting.Kind.validate(example))
+			t.Errorf("the example value for %s is rejected: %v", setting.Name, setting.Kind.validate(example))
 		}
 	}
 }
 
-// TestUTF16TokenFile: what Windows writes with > is UTF-16.
+// TestUTF16TokenFile checks that a token file may be in UTF-16, which PowerShell's > operator writes.
 func TestUTF16TokenFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(path, []byte("\xFF\xFEs\x00t\x00\r\x00\n\x00"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if token, err := (Values{"token": {Text: "@" + path}}).Token(); err != nil || token != "st" {
-		t.Errorf("%q, %v", token, err)
+		t.Errorf("Token returned %q, %v; want \"st\"", token, err)
 	}
 }

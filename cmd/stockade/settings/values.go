@@ -17,20 +17,22 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// Value is a setting's text and where it came from.
+// Value is the text of a setting, together with its source.
 type Value struct {
 	Text   string
 	Origin string
-	Former string // what the first release took it for, which read the name 010 as the number 8; "": the same
+	// LegacyText is the value as the first release parsed it from YAML, if that differs from Text. For example, that
+	// release read the node ID 010 as the number 8, and stored "8" in the data directory.
+	Former string
 }
 
-// Values holds the checked settings of a command by name. It is immutable once
-// loaded.
+// Values holds the validated settings of a command by name. It must not be modified after loading.
 type Values map[string]Value
 
-// The getters below expect checked values. They panic for a setting that the
-// command does not have, which is a bug in this program.
+// The getters below expect validated values. They panic for a setting that the command does not have, which is a
+// programming error.
 
+// Text returns the value of a setting as text.
 func (s Values) Text(name string) string {
 	v, ok := s[name]
 	if !ok {
@@ -39,14 +41,26 @@ func (s Values) Text(name string) string {
 	return v.Text
 }
 
+// Bool returns the value of a boolean setting.
 func (s Values) Yes(name string) bool { return s.Text(name) == "true" }
 
-func (s Values) Number(name string) int                   { return mustParse(s, name, strconv.Atoi) }
-func (s Values) Span(name string) time.Duration           { return mustParse(s, name, parseDuration) }
-func (s Values) List(name string) []string                { return splitList(s.Text(name)) }
-func (s Values) Networks(name string) []netip.Prefix      { return mustParse(s, name, parseNetworks) }
+// Int returns the value of an integer setting.
+func (s Values) Number(name string) int { return mustParse(s, name, strconv.Atoi) }
+
+// Duration returns the value of a duration setting.
+func (s Values) Span(name string) time.Duration { return mustParse(s, name, parseDuration) }
+
+// List returns the items of a comma-separated setting.
+func (s Values) List(name string) []string { return splitList(s.Text(name)) }
+
+// Networks returns the networks in a setting that is a list in CIDR notation.
+func (s Values) Networks(name string) []netip.Prefix { return mustParse(s, name, parseNetworks) }
+
+// Members returns the nodes in a setting that is a list of ID=ADDR pairs.
 func (s Values) Members(name string) []clusterconfig.Peer { return mustParse(s, name, parseMembers) }
-func (s Values) Seeds(name string) []Seed                 { return mustParse(s, name, parseSeeds) }
+
+// Seeds returns the SKUs in a setting that is a list of SKU=UNITS pairs.
+func (s Values) Seeds(name string) []Seed { return mustParse(s, name, parseSeeds) }
 
 func mustParse[T any](s Values, name string, parse func(string) (T, error)) T {
 	v, err := parse(s.Text(name))
@@ -56,17 +70,18 @@ func mustParse[T any](s Values, name string, parse func(string) (T, error)) T {
 	return v
 }
 
-// With returns a copy in which one setting is given, and is text.
+// With returns a copy of the values in which one setting is explicitly set to text.
 func (s Values) With(name, text string) Values {
 	changed := maps.Clone(s)
 	changed[name] = Value{Text: text}
 	return changed
 }
 
-// Given reports whether a setting comes from anywhere but its default.
+// IsSet reports whether a setting was set explicitly instead of having its default value.
 func (s Values) Given(name string) bool { return s[name].Origin != defaultOrigin }
 
-// For returns a copy that has all settings of another command, with their defaults.
+// WithDefaultsFor returns a copy of the values that also contains the missing settings of another scope, with their
+// defaults.
 func (s Values) For(other Scope) Values {
 	all := maps.Clone(s)
 	for _, setting := range settingsInScope(other) {
@@ -77,7 +92,7 @@ func (s Values) For(other Scope) Values {
 	return all
 }
 
-// Token reads the token that a command sends; "": none.
+// Token returns the API token from --token, which may name a file as @FILE. It returns "" if no token is set.
 func (s Values) Token() (string, error) {
 	text := s.Text("token")
 	path, inFile := strings.CutPrefix(text, "@")
@@ -88,14 +103,14 @@ func (s Values) Token() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read the token (%s): %w", s["token"].Origin, err)
 	}
-	text, _, err = transform.String(unicode.BOMOverride(transform.Nop), string(b)) // PowerShell writes UTF-16
+	text, _, err = transform.String(unicode.BOMOverride(transform.Nop), string(b)) // PowerShell writes UTF-16.
 	if err != nil {
 		return "", fmt.Errorf("read the token (%s): %w", s["token"].Origin, err)
 	}
 	return strings.TrimSpace(text), nil
 }
 
-// OpsURLs are the administration ports that commands ask. With certificates the default has TLS.
+// OpsURLs returns the base URLs of the admin ports in --ops-url. If --certs is set, the default URL uses https.
 func (s Values) OpsURLs() []string {
 	urls := s.Text("ops-url")
 	if s.Text("certs") != "" && !s.Given("ops-url") {
@@ -104,7 +119,8 @@ func (s Values) OpsURLs() []string {
 	return splitList(urls)
 }
 
-// ClientTLS is how commands secure their requests; nil: as usual on this machine.
+// ClientTLS returns the TLS configuration for a command's requests. It returns nil, which selects the system's
+// defaults, if --certs is not set.
 func (s Values) ClientTLS() (*tls.Config, error) {
 	if s.Text("certs") == "" {
 		return nil, nil

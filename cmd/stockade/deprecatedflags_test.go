@@ -7,8 +7,8 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// What earlier versions took is still accepted. Standard error says what became of it, and standard output has
-// nothing of that.
+// TestDeprecatedFlags checks that the flags and settings of earlier releases are still accepted. The deprecation
+// warnings must go to standard error, not to standard output.
 func TestDeprecatedFlags(t *testing.T) {
 	t.Setenv("STOCKADE_LOG_STORE", "wal")
 	file := testfile.Write(t, "old.yaml", "log-store: bolt\n")
@@ -24,11 +24,11 @@ func TestDeprecatedFlags(t *testing.T) {
 	} {
 		r := runCLI(t, strings.Fields(tc.args)...)
 		if r.Code != tc.code || strings.Contains(r.Stdout, "deprecated") {
-			t.Errorf("%s: exit code %d, %s", tc.args, r.Code, r.Stdout)
+			t.Errorf("%s: got exit code %d and output %s, want %d and no warning in the output", tc.args, r.Code, r.Stdout, tc.code)
 		}
 		for _, text := range tc.says {
 			if !strings.Contains(r.Stderr, text) {
-				t.Errorf("%s says no %q: %s", tc.args, text, r.Stderr)
+				t.Errorf("%s: standard error does not contain %q: %s", tc.args, text, r.Stderr)
 			}
 		}
 	}
