@@ -13,166 +13,246 @@ import (
 	"stockade/router/api"
 )
 
-// longestName is how many bytes of the name of a product are kept.
-const longestName = 200
+const (
+	// maxNameBytes is the length to which a product name is truncated.
+	maxNameBytes = 200
+	// maxNumberLength limits the characters of a whole number, so that sums cannot overflow.
+	maxNumberLength = 15
+)
 
-// makeRows settles the rest of the reading, and reads the cells.
-func (t *table) makeRows() error {
+// convertRows resolves the remaining import parameters, and converts the stored cells to the fields of the rows. It then
+// skips the rows that are not sellable stock, and merges the rows of each SKU.
+func (t *table) convertRows() error {
 	if len(t.Rows) == 0 {
 		return errorf("has no rows below the heading row")
 	}
-	sku := t.column("sku")
-	asked := t.guess != "" && t.settleGuess(sku.cells)
-	t.own, t.ways = t.own || t.column("booked") != nil, make(map[string]string)
-	for _, c := range t.columns {
-		for i, cell := range c.cells {
-			cell = trim(decode(t.guess, cell))
-			if c.cells[i] = either(t.typed, cell, clean(cell)); c == sku {
-				t.Rows[i].literal = t.own || c.cells[i] != cell
-			}
-		}
+	skuColumn := t.columnFor("sku")
+	encodingIsAmbiguous := t.guessedEncoding != "" && t.resolveEncoding(skuColumn.cells)
+	if t.columnFor("booked") != nil {
+		t.isNativeFormat = true
 	}
-	t.checkShape()
-	if err := t.settleColumns(); err != nil {
+	t.cleanCells(skuColumn)
+	t.checkRowWidths()
+	if err := t.resolveColumns(); err != nil {
 		return err
 	}
-	t.settleNotation(decimals, t.where(func(c *column) bool { return c.meant() && kinds[c.Field] <= isNumber }))
-	t.settleNotation(dates, t.where(func(c *column) bool { return kinds[c.Field] == isTime }))
-	meant := t.where((*column).meant)
+	t.notations = make(map[string]string)
+	t.resolveNotation(decimalNotation, filter(t.columns, func(c *column) bool { return fieldKinds[c.Field].isNumeric() }))
+	t.resolveNotation(dateNotation, filter(t.columns, func(c *column) bool { return fieldKinds[c.Field] == kindTime }))
+
+	mapped := t.mappedColumns()
 	for i, r := range t.Rows {
-		t.convert(r, i, meant)
-		if asked && !ascii(r.SKU) {
-			r.Errors = []api.FieldError{t.fault(sku, "is "+quoted(r.SKU)+", but would read differently in another encoding: specify encoding=NAME")}
+		t.convertRow(r, i, mapped)
+		if encodingIsAmbiguous && !isASCII(r.SKU) {
+			detail := "is " + quoteCell(r.SKU) + ", but would read differently in another encoding: specify encoding=NAME"
+			r.Errors = []api.FieldError{t.cellError(skuColumn, detail)}
 		}
 	}
-	t.skip()
-	if !t.typed && len(t.Rows) > 1 {
-		t.findSums()
+	t.skipRowsByLabel()
+	if !t.isJSON && len(t.Rows) > 1 {
+		t.skipTotalRows()
 	}
-	err := t.merge()
+	err := t.mergeRows()
 	for _, r := range t.Rows {
-		r.describe()
-		if r.SKU == "" && r.Skipped == "" && len(r.Errors) == 0 {
-			r.refuse(either(t.typed, "is missing", "is empty: enter the SKU in every row, including rows with merged cells"))
+		r.appendMetadata()
+		if r.SKU != "" || r.Skipped != "" || len(r.Errors) > 0 {
+			continue
+		}
+		if t.isJSON {
+			r.rejectSKU("is missing")
+		} else {
+			r.rejectSKU("is empty: enter the SKU in every row, including rows with merged cells")
 		}
 	}
 	return err
 }
 
-// convert reads the cells of a row. What is wrong with its shape stands for all that follows from it.
-func (t *table) convert(r *Row, i int, columns []*column) {
-	numbers, shape := make(map[string]*int64, 4), r.Errors
-	var fields []string
+// cleanCells converts all stored cells to UTF-8, and removes surrounding spaces and text markers. It records which SKUs
+// had a text marker.
+func (t *table) cleanCells(skuColumn *column) {
+	for _, c := range t.columns {
+		for i, raw := range c.cells {
+			trimmed := trimSpace(toUTF8(t.guessedEncoding, raw))
+			cleaned := trimmed
+			if !t.isJSON {
+				cleaned = cleanCell(trimmed)
+			}
+			c.cells[i] = cleaned
+			if c == skuColumn {
+				t.Rows[i].skuIsLiteral = t.isNativeFormat || cleaned != trimmed
+			}
+		}
+	}
+}
+
+// convertRow sets the fields of a row from its cells. If the row already has an error, such as a wrong number of cells,
+// errors in its cells are not reported, because they probably follow from the first error.
+func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
+	isMalformed := r.Errors != nil
+	quantities := make(map[string]*int64, 4)
+	var members []string
 	for _, c := range columns {
-		text := c.cells[i]
-		value, wrong := t.value(c.Field, text)
-		switch n, _ := strconv.ParseInt(value, 10, 64); {
-		case text == "":
+		cell := c.cells[rowIndex]
+		if cell == "" {
+			continue
+		}
+		value, problem := t.cellToJSON(c.Field, cell)
+		number, _ := strconv.ParseInt(value, 10, 64) // It is used only for numeric fields.
+		switch {
 		case c.Field == "sku":
-			r.SKU, wrong = norm.NFC.String(visible(text)), cmp.Or(wrong, t.doubt(text, r.literal))
-		case wrong != "":
-		case kinds[c.Field] == isLabel:
-			r.labels, r.place = append(r.labels, text), cmp.Or(r.place, either(c.Field == "place", text, ""))
+			r.SKU = norm.NFC.String(removeInvisible(cell))
+			problem = cmp.Or(problem, t.checkSKUCell(cell, r.skuIsLiteral))
+		case problem != "": // It is reported below.
+		case fieldKinds[c.Field] == kindLabel:
+			r.labels = append(r.labels, cell)
+			if c.Field == "place" && r.location == "" {
+				r.location = cell
+			}
 		case c.Field == "name":
-			r.Name = short(visible(text), longestName)
+			r.Name = abbreviate(removeInvisible(cell), maxNameBytes)
 		case c.Field == "metadata":
 			r.metadata = value
 		case c.Field == "counted_at":
-			_ = r.Time.UnmarshalText([]byte(strings.Trim(value, `"`))) // it was written as a time
-			if !fractionalSeconds.MatchString(text) {
+			_ = r.Time.UnmarshalText([]byte(strings.Trim(value, `"`))) // cellToJSON has returned a valid time.
+			if !fractionalSeconds.MatchString(cell) {
 				r.Time += lastMillisecond
 			}
 		case c.Field == "exported_at":
 			// A time that a spreadsheet has reformatted is ignored, because the booked column can replace it.
-			_ = r.ExportedAt.UnmarshalText([]byte(text))
-		case c.apiName() == "on_hand" || c.Field == "booked":
-			numbers[c.Field] = sum(numbers[c.Field], &n)
+			_ = r.ExportedAt.UnmarshalText([]byte(cell))
+		case c.apiField() == "on_hand" || c.Field == "booked":
+			quantities[c.Field] = addOptional(quantities[c.Field], &number)
 		default:
-			fields, r.withheld = append(fields, `,"`+c.Field+`":`+value), either(c.Field == "safety_stock", n, r.withheld)
+			members = append(members, `,"`+c.Field+`":`+value)
+			if c.Field == "safety_stock" {
+				r.safetyStock = number
+			}
 		}
-		if c.units() && wrong != "" && plain(text) == "notstocked" { // as Shopify writes it
+		switch {
+		case problem == "":
+		case c.isQuantity() && normalize(cell) == "notstocked": // Shopify writes this instead of a quantity.
 			r.Skipped = "not stocked"
-		} else if wrong != "" && shape == nil {
-			r.Errors = append(r.Errors, t.fault(c, "is "+either(text == uncalculated, "", quoted(text)+", ")+wrong))
+		case isMalformed:
+		case cell == uncalculatedFormula:
+			r.Errors = append(r.Errors, t.cellError(c, "is "+problem))
+		default:
+			r.Errors = append(r.Errors, t.cellError(c, "is "+quoteCell(cell)+", "+problem))
 		}
 	}
-	if shape != nil {
-		r.Skipped = either(r.width == 1 && !t.typed && r.SKU != "", "a line of text without a quantity", "")
+	if isMalformed {
+		r.Skipped = ""
+		if r.cellCount == 1 && !t.isJSON && r.SKU != "" {
+			r.Skipped = "a line of text without a quantity"
+		}
 	}
-	slices.Sort(fields) // whatever the order of the columns
-	r.of, r.Fields = t, strings.Join(fields, "")
-	r.count(numbers)
+	slices.Sort(members) // The result must not depend on the order of the columns.
+	r.table = t
+	r.Fields = strings.Join(members, "")
+	r.setQuantities(quantities)
 }
 
-// value gives a cell as JSON, or says what is wrong with it.
-func (t *table) value(field, text string) (value, wrong string) {
-	switch kind := kinds[field]; {
-	case text == "":
-		return "", ""
-	case text == uncalculated:
+// cellToJSON converts a cell that is not empty to the JSON value of its field, or describes why the cell is invalid.
+func (t *table) cellToJSON(field, cell string) (value, problem string) {
+	kind := fieldKinds[field]
+	switch {
+	case cell == uncalculatedFormula:
 		return "", "a formula without a calculated value: open the file in a spreadsheet application and save it again"
-	case kind <= isNumber:
-		value, wrong = t.number(text)
-		return value, either(len(value) > 15, "which is too large", wrong)
-	case kind == isFlag:
-		return strconv.FormatBool(yes.MatchString(text)), either(isTick(text), "", "but must be true or false")
-	case kind == isTime:
-		text, wrong = t.moment(text, field)
-	case kind == isObject:
-		return object(text), ""
-	}
-	return quote(either(field == "late_confirm", strings.ToLower(text), text)), wrong
-}
-
-// count takes the numbers of a row by what they mean.
-func (r *Row) count(numbers map[string]*int64) {
-	less := func(n *int64, field string) *int64 {
-		if n == nil || numbers[field] == nil || *n < 0 {
-			return n
+	case kind.isNumeric():
+		value, problem = t.parseInteger(cell)
+		if len(value) > maxNumberLength {
+			problem = "which is too large"
 		}
-		return new(max(0, *n-max(*numbers[field], -*numbers[field])))
+		return value, problem
+	case kind == kindBoolean:
+		if !isBoolean(cell) {
+			problem = "but must be true or false"
+		}
+		return strconv.FormatBool(trueWords.MatchString(cell)), problem
+	case kind == kindTime:
+		value, problem = t.parseTime(cell, field)
+		return quoteJSON(value), problem
+	case kind == kindJSON:
+		return canonicalJSON(cell), ""
+	case field == "late_confirm":
+		return quoteJSON(strings.ToLower(cell)), ""
 	}
-	inHouse := func(field string) *int64 { return less(numbers[field], "unsellable") }
-	r.Units = less(cmp.Or(inHouse("on_hand"), inHouse("stock"), inHouse("counted"), inHouse("was")), "reserved")
-	if n := numbers["available"]; n != nil { // what is withheld comes on top
-		r.Units = new(*n + r.withheld)
+	return quoteJSON(cell), ""
+}
+
+// setQuantities derives the row's stock figures from its quantity cells, which are keyed by field.
+func (r *Row) setQuantities(quantities map[string]*int64) {
+	unsellable := quantities["unsellable"]
+	onHand := deduct(quantities["on_hand"], unsellable)
+	stock := deduct(quantities["stock"], unsellable)
+	counted := deduct(quantities["counted"], unsellable)
+	previous := deduct(quantities["was"], unsellable)
+
+	if available := quantities["available"]; available != nil {
+		r.Units = new(*available + r.safetyStock) // Available units do not include the safety stock.
+	} else {
+		r.Units = deduct(cmp.Or(onHand, stock, counted, previous), quantities["reserved"])
 	}
-	r.was, r.Booked = cmp.Or(inHouse("was"), inHouse("on_hand")), numbers["booked"]
-	if r.Counted = inHouse("counted"); r.Counted == nil && numbers["was"] == nil {
-		r.Counted, r.Exported = inHouse("on_hand"), true
+	r.previousOnHand = cmp.Or(previous, onHand)
+	r.Booked = quantities["booked"]
+	r.Counted = counted
+	if counted == nil && previous == nil {
+		r.Counted = onHand
+		r.Exported = true
 	}
 }
 
-// sum adds numbers, of which there may be none.
-func sum(a, b *int64) *int64 {
+// deduct subtracts the absolute value of deduction from units, down to zero at most. It returns units unchanged if either
+// number is nil, or if units is negative.
+func deduct(units, deduction *int64) *int64 {
+	if units == nil || deduction == nil || *units < 0 {
+		return units
+	}
+	absolute := max(*deduction, -*deduction)
+	return new(max(0, *units-absolute))
+}
+
+// addOptional adds two numbers that may be nil. It returns nil only if both are nil.
+func addOptional(a, b *int64) *int64 {
 	if a == nil || b == nil {
 		return cmp.Or(a, b)
 	}
 	return new(*a + *b)
 }
 
-// describe adds the metadata to the fields. The name of a product is a part of them.
-func (r *Row) describe() {
-	var members map[string]json.RawMessage
-	if r.Name != "" && r.Name != short(visible(api.NameIn([]byte(r.metadata))), longestName) && json.Unmarshal([]byte(cmp.Or(r.metadata, "{}")), &members) == nil && members != nil {
-		members["name"] = json.RawMessage(quote(r.Name))
-		text, _ := json.Marshal(members) // what was read can be written
-		r.metadata = object(string(text))
+// appendMetadata adds the row's metadata to its JSON fields. The product name is stored as a part of the metadata.
+func (r *Row) appendMetadata() {
+	if r.Name != "" && r.Name != abbreviate(removeInvisible(api.NameIn([]byte(r.metadata))), maxNameBytes) {
+		r.metadata = metadataWithName(r.metadata, r.Name)
 	}
-	r.Fields += either(r.metadata == "", "", `,"metadata":`+r.metadata)
+	if r.metadata != "" {
+		r.Fields += `,"metadata":` + r.metadata
+	}
 }
 
-// object gives a cell as a JSON object in canonical form; anything else becomes a text, which the API refuses.
-func object(text string) string {
-	value := jsontext.Value(text)
+// metadataWithName sets the member "name" of a JSON object, which may be an empty string. It returns metadata unchanged
+// if that is not an object.
+func metadataWithName(metadata, name string) string {
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal([]byte(cmp.Or(metadata, "{}")), &members); err != nil || members == nil {
+		return metadata
+	}
+	members["name"] = json.RawMessage(quoteJSON(name))
+	encoded, _ := json.Marshal(members) // All members are valid JSON.
+	return canonicalJSON(string(encoded))
+}
+
+// canonicalJSON returns a cell that contains JSON in canonical form. It returns any other cell as a JSON string, which
+// the API then rejects.
+func canonicalJSON(cell string) string {
+	value := jsontext.Value(cell)
 	if value.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false)) != nil {
-		return quote(text)
+		return quoteJSON(cell)
 	}
 	return string(value)
 }
 
-// quote is a text as JSON.
-func quote(text string) string {
-	encoded, _ := jsontext.AppendQuote(nil, text) // what is not UTF-8 is replaced
+// quoteJSON returns the text as a JSON string.
+func quoteJSON(text string) string {
+	encoded, _ := jsontext.AppendQuote(nil, text) // Invalid UTF-8 is replaced.
 	return string(encoded)
 }

@@ -13,135 +13,177 @@ import (
 	"stockade/router/api"
 )
 
-// mostDepth is how deep objects are looked for.
-const mostDepth = 6
+// maxJSONDepth limits how deeply nested objects are searched for SKUs and fields.
+const maxJSONDepth = 6
 
-// item is an object of a file that should be a row, or what is wrong in its place.
-type item struct {
+// jsonRecord is a JSON object that becomes one row. Invalid input yields a record with an empty object and an error.
+type jsonRecord struct {
 	line   int
 	object string
-	wrong  []api.FieldError
+	errors []api.FieldError
 }
 
-// readJSON reads objects: one on each line, or one after the other, or in an array, wherever that is in the answer of a shop's
-// API. What is wrong with one line does not keep the others.
+// jsonMember is a member of an object. Its value is JSON text.
+type jsonMember struct{ name, value string }
+
+// readJSON loads JSON objects into the table. The objects may be on separate lines, concatenated, or in an array at any
+// position in the response of a shop's API. In a file with one object per line, an invalid line affects only its own row.
 func (t *table) readJSON(text string) error {
-	items, err := t.items(text)
-	if trimmed := strings.TrimSpace(text); err != nil && (trimmed[0] == '[' || strings.HasPrefix(trimmed, "{\n")) {
-		return errorf("is not valid JSON at line %d: %v", 1+strings.Count(text[:min(int(err.ByteOffset), len(text)-1)], "\n"), why(err))
-	} else if err != nil {
-		items = t.lines(text)
+	records, err := t.parseJSONValues(text)
+	if err != nil {
+		trimmed := strings.TrimSpace(text)
+		if isSingleDocument := trimmed[0] == '[' || strings.HasPrefix(trimmed, "{\n"); isSingleDocument {
+			offset := min(int(err.ByteOffset), len(text)-1)
+			line := 1 + strings.Count(text[:offset], "\n")
+			return errorf("is not valid JSON at line %d: %v", line, describeSyntaxError(err))
+		}
+		records = t.parseJSONLines(text)
 	}
+
+	// The member names of all objects serve as the headings.
 	var names []string
-	places := make(map[string]int) // from 1
-	for _, it := range items {
-		for _, m := range flat(nil, "", it.object, 0) {
-			if places[strings.ToLower(m[0])] == 0 && len(names) < mostColumns/2 {
-				names = append(names, m[0])
-				places[strings.ToLower(m[0])] = len(names)
+	columnIndexes := make(map[string]int) // The keys are the names in lower case.
+	for _, record := range records {
+		for _, member := range appendFlattened(nil, "", record.object, 0) {
+			key := strings.ToLower(member.name)
+			if _, seen := columnIndexes[key]; !seen && len(names) < maxColumns/2 {
+				columnIndexes[key] = len(names)
+				names = append(names, member.name)
 			}
 		}
 	}
-	t.typed, t.own = true, slices.Contains(names, "on_hand") || slices.Contains(names, "booked")
-	t.findColumns(names, nil)
-	if t.column("sku") == nil { // each object lacks it
-		t.findColumns(append(names, "sku"), nil)
+	t.isJSON = true
+	t.isNativeFormat = slices.Contains(names, "on_hand") || slices.Contains(names, "booked")
+	t.mapColumns(names, nil)
+	if t.columnFor("sku") == nil { // With an empty SKU column, each row reports that its SKU is missing.
+		t.mapColumns(append(names, "sku"), nil)
 	}
-	return t.keep(t.head(t.objects(items, places)), t.objects(items, places))
+	rows := t.jsonRows(records, columnIndexes)
+	return t.storeRows(t.firstRows(rows), rows)
 }
 
-func why(err *jsontext.SyntacticError) string {
-	return either(errors.Is(err, io.ErrUnexpectedEOF), "unexpected end of input", err.Err.Error())
+func describeSyntaxError(err *jsontext.SyntacticError) string {
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return "unexpected end of input"
+	}
+	return err.Err.Error()
 }
 
-// tooMany reports whether nothing more needs to be read, since the file will be refused.
-func (t *table) tooMany(items []item) bool { return len(items) > MaxRows && !t.Large }
+// exceedsRowLimit reports whether there are too many records. Parsing can then stop, because the file will be rejected.
+func (t *table) exceedsRowLimit(records []jsonRecord) bool { return len(records) > MaxRows && !t.Large }
 
-// lines reads each line of a text by itself.
-func (t *table) lines(text string) (all []item) {
-	for number := 1; text != "" && !t.tooMany(all); number++ {
+// parseJSONLines parses each line separately. An invalid line yields a record with an error.
+func (t *table) parseJSONLines(text string) (records []jsonRecord) {
+	for lineNumber := 1; text != "" && !t.exceedsRowLimit(records); lineNumber++ {
 		var line string
 		line, text, _ = strings.Cut(text, "\n")
-		some, err := t.items(line)
-		if err != nil && errors.Is(err, jsontext.ErrDuplicateName) {
-			some = wrongItem(string(err.JSONPointer), "appears more than once")
-		} else if err != nil {
-			some = wrongItem("", fmt.Sprintf("is not valid JSON at byte %d of the line: %v", err.ByteOffset, why(err)))
+		inLine, err := t.parseJSONValues(line)
+		switch {
+		case err == nil:
+		case errors.Is(err, jsontext.ErrDuplicateName):
+			inLine = invalidRecord(string(err.JSONPointer), "appears more than once")
+		default:
+			detail := fmt.Sprintf("is not valid JSON at byte %d of the line: %v", err.ByteOffset, describeSyntaxError(err))
+			inLine = invalidRecord("", detail)
 		}
-		for _, it := range some {
-			it.line = number
-			all = append(all, it)
+		for _, record := range inLine {
+			record.line = lineNumber
+			records = append(records, record)
 		}
 	}
-	return all
+	return records
 }
 
-func wrongItem(pointer, detail string) []item {
-	return []item{{object: "{}", wrong: []api.FieldError{api.FieldAt(pointer, detail)}}}
+// invalidRecord returns a list with one record, which has only an error.
+func invalidRecord(pointer, detail string) []jsonRecord {
+	return []jsonRecord{{object: "{}", errors: []api.FieldError{api.FieldAt(pointer, detail)}}}
 }
 
-// items reads a text with nothing but JSON values. In a list they are numbered, others have the line on which they begin.
-func (t *table) items(text string) (all []item, _ *jsontext.SyntacticError) {
-	d := jsontext.NewDecoder(strings.NewReader(text), jsontext.AllowInvalidUTF8(true))
-	for line, seen := 1, 0; ; {
-		raw, err := d.ReadValue()
-		if syntax, _ := errors.AsType[*jsontext.SyntacticError](err); err != nil {
-			return all, syntax // nil at the end
+// parseJSONValues returns the records in a sequence of JSON values. A record gets the number of the line on which its
+// value starts. Records from a list are numbered consecutively instead, because a list may be on a single line.
+func (t *table) parseJSONValues(text string) (records []jsonRecord, _ *jsontext.SyntacticError) {
+	decoder := jsontext.NewDecoder(strings.NewReader(text), jsontext.AllowInvalidUTF8(true))
+	line := 1
+	previousStart := 0
+	for {
+		raw, err := decoder.ReadValue()
+		if err != nil {
+			syntaxErr, _ := errors.AsType[*jsontext.SyntacticError](err) // It is nil at the end of the text.
+			return records, syntaxErr
 		}
-		begin := int(d.InputOffset()) - len(raw)
-		line, seen = line+strings.Count(text[seen:begin], "\n"), begin
-		value := text[begin:d.InputOffset()]
-		for _, top := range elements(value) {
-			found := t.within(top, 0)
-			if found == nil && top[0] == '{' {
-				found = []item{{object: top}}
+		end := int(decoder.InputOffset())
+		start := end - len(raw)
+		line += strings.Count(text[previousStart:start], "\n")
+		previousStart = start
+		value := text[start:end]
+		for _, element := range elementsOrSelf(value) {
+			found := t.findRecords(element, 0)
+			if found == nil && element[0] == '{' {
+				found = []jsonRecord{{object: element}}
 			} else if found == nil {
-				found = wrongItem("", "must be an object")
+				found = invalidRecord("", "must be an object")
 			}
-			for _, it := range found {
-				it.line = either(value[0] == '[' || len(found) > 1, len(all)+1, line)
-				if all = append(all, it); t.tooMany(all) {
-					return all, nil
+			for _, record := range found {
+				record.line = line
+				if value[0] == '[' || len(found) > 1 {
+					record.line = len(records) + 1
+				}
+				records = append(records, record)
+				if t.exceedsRowLimit(records) {
+					return records, nil
 				}
 			}
 		}
 	}
 }
 
-// within finds the outermost objects that have a SKU, or else their variants. One with only a "reference" may be the order whose
-// lines they are.
-func (t *table) within(value string, depth int) (found []item) {
-	var variants []item
-	best := 0
-	for name, part := range parts(value) {
-		if field, rank := t.means(name, ""); field == "sku" && !strings.ContainsAny(part[:1], "{[tf") {
-			best = max(best, rank)
-		} else if depth < mostDepth && kinds[name] != isObject && !t.tooMany(found) {
-			inner := t.within(part, depth+1)
-			found, variants = append(found, inner...), either(name == "variants", inner, variants)
+// findRecords returns the outermost objects in a value that have a SKU. If such an object has "variants" with SKUs, it
+// returns the variants instead.
+//
+// An object whose only candidate for a SKU has a vague name, such as "reference", may be an order. Any nested objects
+// with a SKU are then returned instead, because they are the lines of that order.
+func (t *table) findRecords(value string, depth int) []jsonRecord {
+	var nested, variants []jsonRecord
+	skuRank := rankNone
+	for name, child := range children(value) {
+		field, rank := t.fieldForColumn(name, "")
+		isContainerOrBoolean := strings.ContainsAny(child[:1], "{[tf")
+		switch {
+		case field == "sku" && !isContainerOrBoolean:
+			skuRank = max(skuRank, rank)
+		case depth < maxJSONDepth && fieldKinds[name] != kindJSON && !t.exceedsRowLimit(nested):
+			inChild := t.findRecords(child, depth+1)
+			nested = append(nested, inChild...)
+			if name == "variants" {
+				variants = inChild
+			}
 		}
 	}
-	if best > 1 {
-		found = variants
+	if skuRank > rankPattern {
+		nested = variants
 	}
-	if found == nil && best > 0 {
-		return []item{{object: value}}
+	if nested == nil && skuRank > rankNone {
+		return []jsonRecord{{object: value}}
 	}
-	return found
+	return nested
 }
 
-// objects makes rows of items, with a cell for each name.
-func (t *table) objects(items []item, places map[string]int) source {
+// jsonRows returns a row for each record. columnIndexes maps each member name, in lower case, to its column.
+func (t *table) jsonRows(records []jsonRecord, columnIndexes map[string]int) rowSource {
 	return func(yield func(*Row, []string) bool) {
-		for _, it := range items {
-			r, cells := &Row{Lines: []int{it.line}, Errors: it.wrong}, make([]string, len(t.columns))
-			for _, m := range flat(nil, "", it.object, 0) {
-				at := places[strings.ToLower(m[0])] - 1
-				if at >= 0 {
-					cells[at] = cellOf(m[1], kinds[t.columns[at].Field])
+		// In the API's own format, an unknown member is a mistake. Other programs' files have many.
+		rejectUnknown := t.isNativeFormat && t.Chosen["columns"] == ""
+		for _, record := range records {
+			r := &Row{Lines: []int{record.line}, Errors: record.errors}
+			cells := make([]string, len(t.columns))
+			for _, member := range appendFlattened(nil, "", record.object, 0) {
+				i, hasColumn := columnIndexes[strings.ToLower(member.name)]
+				if hasColumn {
+					cells[i] = jsonToCell(member.value, fieldKinds[t.columns[i].Field])
 				}
-				if t.own && (at < 0 || !t.columns[at].meant()) && t.Chosen["columns"] == "" { // in the API's own form that is a mistake
-					r.Errors = append(r.Errors, api.FieldAt(string(jsontext.Pointer("").AppendToken(m[0])), "is not a known field: remove it"))
+				if rejectUnknown && (!hasColumn || !t.columns[i].isMapped()) {
+					pointer := jsontext.Pointer("").AppendToken(member.name)
+					r.Errors = append(r.Errors, api.FieldAt(string(pointer), "is not a known field: remove it"))
 				}
 			}
 			if !yield(r, cells) {
@@ -151,59 +193,65 @@ func (t *table) objects(items []item, places map[string]int) source {
 	}
 }
 
-// cellOf gives a value as a cell. Odoo writes false for a text that is empty.
-func cellOf(value string, k kind) string {
+// jsonToCell converts a JSON value to the text of a cell.
+func jsonToCell(value string, kind fieldKind) string {
 	switch {
-	case value == "null" || value == "false" && k == isText:
+	case value == "null", value == "false" && kind == kindText: // Odoo writes false for an empty text.
 		return ""
 	case value[0] == '"' && strings.Contains(value, `\`):
-		text, _ := jsontext.AppendUnquote(nil, value) // what is not UTF-8 is replaced
+		text, _ := jsontext.AppendUnquote(nil, value) // Invalid UTF-8 is replaced.
 		return string(text)
 	case value[0] == '"':
 		return value[1 : len(value)-1]
-	case k != 0 && k <= isNumber:
-		return unambiguous(value)
+	case kind.isNumeric():
+		return formatUnambiguously(value)
 	}
 	return value
 }
 
-// elements are the values in an array, or else the value itself.
-func elements(value string) iter.Seq2[string, string] {
+// elementsOrSelf iterates over the elements of a JSON array. For any other value, it yields the value itself.
+func elementsOrSelf(value string) iter.Seq2[string, string] {
 	if value[0] == '[' {
-		return parts(value)
+		return children(value)
 	}
-	return func(yield func(name, part string) bool) { yield("", value) }
+	return func(yield func(name, element string) bool) { yield("", value) }
 }
 
-// parts are the names and values in an object, or the values in an array. The JSON is valid.
-func parts(value string) iter.Seq2[string, string] {
-	return func(yield func(name, part string) bool) {
+// children iterates over the names and values in a JSON object, or over the elements of an array with empty names. It
+// yields nothing for other values. The value must be valid JSON.
+func children(value string) iter.Seq2[string, string] {
+	return func(yield func(name, child string) bool) {
 		if value[0] != '{' && value[0] != '[' {
 			return
 		}
-		d := jsontext.NewDecoder(strings.NewReader(value), jsontext.AllowInvalidUTF8(true))
-		for _, _ = d.ReadToken(); d.PeekKind() != '}' && d.PeekKind() != ']'; {
+		decoder := jsontext.NewDecoder(strings.NewReader(value), jsontext.AllowInvalidUTF8(true))
+		_, _ = decoder.ReadToken() // Skip the opening bracket.
+		for decoder.PeekKind() != '}' && decoder.PeekKind() != ']' {
 			name := ""
 			if value[0] == '{' {
-				token, _ := d.ReadToken()
+				token, _ := decoder.ReadToken()
 				name = token.String()
 			}
-			if part, _ := d.ReadValue(); !yield(name, value[int(d.InputOffset())-len(part):d.InputOffset()]) {
+			raw, _ := decoder.ReadValue()
+			end := int(decoder.InputOffset())
+			if !yield(name, value[end-len(raw):end]) {
 				return
 			}
 		}
 	}
 }
 
-// flat adds the names and values of an object to members, as many as a table has columns. Those of an object in it are named outer.inner.
-func flat(members [][2]string, outer, object string, depth int) [][2]string {
-	for name, value := range parts(object) {
-		if len(members) >= mostColumns {
+// appendFlattened appends the members of an object, up to maxColumns in total. The members of a nested object get names
+// of the form outer.inner.
+func appendFlattened(members []jsonMember, prefix, object string, depth int) []jsonMember {
+	for name, value := range children(object) {
+		if len(members) >= maxColumns {
 			break
-		} else if value[0] == '{' && kinds[name] != isObject && depth < mostDepth {
-			members = flat(members, outer+name+".", value, depth+1)
+		}
+		if value[0] == '{' && fieldKinds[name] != kindJSON && depth < maxJSONDepth {
+			members = appendFlattened(members, prefix+name+".", value, depth+1)
 		} else {
-			members = append(members, [2]string{outer + name, value})
+			members = append(members, jsonMember{prefix + name, value})
 		}
 	}
 	return members

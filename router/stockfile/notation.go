@@ -2,195 +2,127 @@ package stockfile
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
-	_ "time/tzdata" // images and Windows have no zones
-
-	"github.com/xuri/excelize/v2"
-	"golang.org/x/text/unicode/norm"
 
 	"stockade/router/api"
 )
 
-// notation is how numbers or days are written. There are two ways, and some cells can be read in both.
+// notation describes a pair of competing formats for numbers or for dates. Some cells, such as 1,200 and 1/5/2027, are
+// valid in both formats but have different values.
 type notation struct {
-	parameter, first, second string
-	read                     func(cell, way string) string // "": it can't be read so
+	parameter                 string // The import parameter that selects the format.
+	firstFormat, secondFormat string // The values of that parameter.
+
+	// parse returns the value of a cell in a format, or an empty string if the cell is invalid in that format.
+	parse func(cell, format string) string
 }
 
-var decimals, dates = notation{"decimal", "point", "comma", figure}, notation{"dates", "dmy", "mdy", day}
+var (
+	decimalNotation = notation{parameter: "decimal", firstFormat: "point", secondFormat: "comma", parse: parseDecimal}
+	dateNotation    = notation{parameter: "dates", firstFormat: "dmy", secondFormat: "mdy", parse: parseDate}
+)
 
-// settleNotation finds the way if a cell depends on it, as 1,200 and 1/5/2027 do: by the cells that can be read in one way only.
-func (t *table) settleNotation(n notation, columns []*column) {
-	var first, second, points, leftover bool // some cell can be read in that way only; a doubted one has a point, or no 000
-	doubted := ""
+// notationEvidence summarizes what the cells of a file reveal about a notation.
+type notationEvidence struct {
+	needsFirst, needsSecond bool // Some cell is valid only in the first format, or only in the second.
+
+	ambiguousCell        string // The last cell that has a different value in each format.
+	ambiguousHasPoint    bool   // Some ambiguous cell contains a point.
+	ambiguousHasFraction bool   // Some ambiguous cell is not a whole number in the second format.
+}
+
+// collectEvidence parses all cells of the columns in both formats.
+func (t *table) collectEvidence(n notation, columns []*column) (evidence notationEvidence) {
 	for _, c := range columns {
 		for _, cell := range c.cells {
-			a, b := n.read(cell, n.first), n.read(cell, n.second)
-			if t.separator == "" && cell == unambiguous(a) { // a stored number does not tell how texts beside it are written
-				continue
-			}
-			first, second = first || a != "" && b == "", second || a == "" && b != ""
-			if a != b && a != "" && b != "" {
-				doubted, points, leftover = cell, points || strings.Contains(cell, "."), leftover || strings.Contains(b, ".")
+			first := n.parse(cell, n.firstFormat)
+			second := n.parse(cell, n.secondFormat)
+			switch {
+			case t.separator == "" && cell == formatUnambiguously(first):
+				// A number that a workbook or JSON stores as such does not show how the text cells are written.
+			case first == second:
+			case second == "":
+				evidence.needsFirst = true
+			case first == "":
+				evidence.needsSecond = true
+			default:
+				evidence.ambiguousCell = cell
+				evidence.ambiguousHasPoint = evidence.ambiguousHasPoint || strings.Contains(cell, ".")
+				evidence.ambiguousHasFraction = evidence.ambiguousHasFraction || strings.Contains(second, ".")
 			}
 		}
 	}
-	way, reason := "", doubted+" is ambiguous, and no other cell shows the format"
-	commas := n.parameter == "decimal" && !points && !first && !second
-	plainToo := commas && slices.ContainsFunc(columns, func(c *column) bool { return c.units() && c.some(small.MatchString) })
-	unopposed := func(way string) bool { // by a column that means nothing, such as prices
-		return commas && !slices.ContainsFunc(t.columns, func(c *column) bool { return c.number != "" && figure(c.number, way) == "" })
-	}
-	switch {
-	case doubted == "":
+	return evidence
+}
+
+// resolveNotation determines the format of the columns and adds it to the reading, if any cell depends on the format.
+// The cells that are valid in only one format decide.
+func (t *table) resolveNotation(n notation, columns []*column) {
+	evidence := t.collectEvidence(n, columns)
+	example := evidence.ambiguousCell
+	if example == "" {
 		return
-	case first != second:
-		way, reason = either(first, n.first, n.second), "other cells in the file are valid only in this format"
-	case unopposed("comma") && t.separator == "semicolon" && !plainToo:
-		way, reason = "comma", "the columns are separated by semicolons"
-	case unopposed("point") && t.separator != "semicolon" && (plainToo || t.separator == "comma" && leftover):
-		way, reason = "point", "commas appear only in numbers with four or more digits"
 	}
-	t.ways[n.parameter] = t.settle(n.parameter, way, reason,
-		option{Value: n.first, Result: doubted + " is " + n.read(doubted, n.first)}, option{Value: n.second, Result: doubted + " is " + n.read(doubted, n.second)})
+	const onlyValidFormat = "other cells in the file are valid only in this format"
+	var format, reason string
+	switch {
+	case evidence.needsFirst && evidence.needsSecond: // The cells contradict each other.
+	case evidence.needsFirst:
+		format, reason = n.firstFormat, onlyValidFormat
+	case evidence.needsSecond:
+		format, reason = n.secondFormat, onlyValidFormat
+	case n.parameter == decimalNotation.parameter && !evidence.ambiguousHasPoint:
+		format, reason = t.guessDecimalMark(columns, evidence.ambiguousHasFraction)
+	}
+	if format == "" {
+		reason = example + " is ambiguous, and no other cell shows the format"
+	}
+	t.notations[n.parameter] = t.resolveParameter(n.parameter, format, reason,
+		api.ImportOption{Value: n.firstFormat, Result: example + " is " + n.parse(example, n.firstFormat)},
+		api.ImportOption{Value: n.secondFormat, Result: example + " is " + n.parse(example, n.secondFormat)})
 }
 
-// inNotation reads a cell in the way of the file, or in the only one that it has, or says that this must be chosen.
-func (t *table) inNotation(n notation, cell string) (value, wrong string) {
-	a, b := n.read(cell, n.first), n.read(cell, n.second)
-	if a != b && a != "" && b != "" && t.ways[n.parameter] == "" {
-		return "", "which could mean " + a + " or " + b + ": " + choose(n.parameter, []option{{Value: n.first}, {Value: n.second}})
-	}
-	return either(t.ways[n.parameter] == n.second, cmp.Or(b, a), cmp.Or(a, b)), ""
-}
-
-var (
-	// pointed is a number with a decimal point. Thousands are divided by commas or by spaces, in India also in twos.
-	pointed = regexp.MustCompile(`^\+?(-?)(\d+|[1-9]\d{0,2}(?:(?:,\d{2})*(?:,\d{3})+|(?: \d{3})+))(?:\.(\d*))?$`)
-	// exponent is how spreadsheets shorten large numbers, maybe without their last digits.
-	exponent = regexp.MustCompile(`^\+?(-?\d+)(?:[.,](\d+))?[eE]([+-]?\d+)$`)
-	small    = regexp.MustCompile(`^-?0*[1-9]\d{0,2}$`)
-
-	spaces   = strings.NewReplacer("\u2212", "-", "'", " ", "’", " ")
-	swapped  = strings.NewReplacer(".", ",", ",", ".")
-	dividers = strings.NewReplacer(",", "", " ", "")
-)
-
-// figure reads a number with a decimal point or comma, and gives it with a point, and only if it needs one; "": it is none.
-func figure(text, decimal string) string {
-	if text == "" || text[0] != '0' && strings.Trim(text, "0123456789") == "" {
-		return text
-	}
-	text = spaces.Replace(norm.NFKC.String(strings.TrimSpace(text))) // full-width digits, and spaces of any kind
-	if decimal == "comma" {
-		text = swapped.Replace(text)
-	}
-	m := pointed.FindStringSubmatch(text)
-	if m == nil {
-		return ""
-	}
-	return m[1] + strings.TrimSuffix(cmp.Or(strings.TrimLeft(dividers.Replace(m[2]), "0"), "0")+"."+strings.TrimRight(m[3], "0"), ".")
-}
-
-func isFigure(text string) bool { return figure(text, "point") != "" || figure(text, "comma") != "" }
-
-// exact is a number that a program has stored, without the noise of its arithmetic.
-func exact(number string) string {
-	if f, err := strconv.ParseFloat(number, 64); err == nil && max(f, -f) < 1<<53 && strings.ContainsAny(number, ".eE") {
-		return figure(strconv.FormatFloat(f, 'f', 9, 64), "point")
-	}
-	return number
-}
-
-// unambiguous writes a stored number so that its point can't be taken for a divider of thousands.
-func unambiguous(number string) string {
-	number = exact(number)
-	return either(strings.Contains(number, ".") && figure(number, "comma") != "", number+"0", number)
-}
-
-// number gives a cell as a whole number, or says what is wrong with it.
-func (t *table) number(text string) (digits, wrong string) {
-	if m := exponent.FindStringSubmatch(text); m != nil {
-		if behind, err := strconv.Atoi(m[3]); err == nil && behind >= 0 && behind <= len(m[2]) && strings.Trim(m[2][behind:], "0") == "" {
-			return figure(m[1]+m[2][:behind], "point"), "" // no digit is missing
+// guessDecimalMark decides whether the comma in numbers such as 12,000 is a decimal mark, when no mapped cell shows it.
+// hasFraction says that a decimal comma would make some number fractional. The mark is empty if the file stays ambiguous.
+func (t *table) guessDecimalMark(columns []*column, hasFraction bool) (mark, reason string) {
+	// A program that writes three decimals writes them in every number, so a plain 15 suggests thousands separators.
+	hasSmallIntegers := slices.ContainsFunc(columns, func(c *column) bool {
+		return c.isQuantity() && c.anyCell(smallInteger.MatchString)
+	})
+	if t.separator == "semicolon" {
+		if !hasSmallIntegers && t.unmappedColumnsAllow("comma") {
+			return "comma", "the columns are separated by semicolons"
 		}
-		return "", "which may have been rounded: format the column as a number without decimals"
+		return "", ""
 	}
-	if digits, wrong = t.inNotation(decimals, text); strings.Contains(digits, ".") {
-		whole := figure(text, "point") // with the other mark
-		return "", "but must be a whole number" + either(whole == "" || strings.Contains(whole, "."), "", ". If it means "+whole+", specify decimal=point")
+	suggestsThousands := hasSmallIntegers || (t.separator == "comma" && hasFraction)
+	if suggestsThousands && t.unmappedColumnsAllow("point") {
+		return "point", "commas appear only in numbers with four or more digits"
 	}
-	return digits, either(digits+wrong == "", "which is not a number", wrong)
+	return "", ""
 }
 
-var (
-	dated   = regexp.MustCompile(`^(\d+[-/.]\d+[-/.]\d+|\d+[ -]\pL+[ -]\d{4}|\pL+ \d+, \d{4})(?:,?[T ]+(.+))?$`)
-	century = regexp.MustCompile(`^(\d\d?[/.]\d+[/.])(\d\d)$`)
-	serial  = regexp.MustCompile(`^\d{5}([.,]\d+)?$`) // days, as spreadsheets count them
-	clocks  = strings.NewReplacer(" ", "", "\u202F", "", "UTC+", "+", "UTC", "Z", "GMT+", "+", "GMT", "Z", "UHR", "")
-)
-
-// lastMillisecond is added to the time of a count that has no fractionalSeconds, which means the end of its second.
-const lastMillisecond = 999
-
-var fractionalSeconds = regexp.MustCompile(`:\d\d:\d\d[.,]\d`)
-
-// day reads the day of a time, whose order matters where it has slashes or dashes and the year is last.
-func day(text, order string) string {
-	text = century.ReplaceAllString(dated.ReplaceAllString(text, "$1"), "${1}20$2")
-	const always = "2006-1-2|2006/1/2|2006.1.2|2.1.2006|2 Jan 2006|2-Jan-2006|2 January 2006|Jan 2, 2006|January 2, 2006|"
-	for layout := range strings.SplitSeq(always+either(order == "dmy", "2/1/2006|2-1-2006", "1/2/2006|1-2-2006"), "|") {
-		if at, err := time.Parse(layout, text); err == nil {
-			return at.Format("2 January 2006")
-		}
-	}
-	return ""
+// unmappedColumnsAllow reports whether the sample numbers of all unmapped columns, such as prices, are valid with the
+// given decimal mark.
+func (t *table) unmappedColumnsAllow(mark string) bool {
+	return !slices.ContainsFunc(t.columns, func(c *column) bool {
+		return c.hasNumbers() && parseDecimal(c.sampleNumber, mark) == ""
+	})
 }
 
-// moment gives a cell as a time in RFC 3339, or says why it may mean several. A day alone is enough for what is expected.
-func (t *table) moment(text, field string) (value, wrong string) {
-	if days, _ := strconv.ParseFloat(strings.Replace(text, ",", ".", 1), 64); serial.MatchString(text) {
-		text = strings.TrimSuffix(dateOf(days, false).Format(time.DateTime), " 00:00:00")
+// parseInNotation parses a cell in the format of the file, or in the other format if only that one fits. It reports a
+// problem if the cell is ambiguous and the format is unknown. Both results are empty if neither format fits.
+func (t *table) parseInNotation(n notation, cell string) (value, problem string) {
+	first := n.parse(cell, n.firstFormat)
+	second := n.parse(cell, n.secondFormat)
+	format := t.notations[n.parameter]
+	switch {
+	case format == "" && conflicts(first, second):
+		options := []api.ImportOption{{Value: n.firstFormat}, {Value: n.secondFormat}}
+		return "", "which could mean " + first + " or " + second + ": " + specifyHint(n.parameter, options)
+	case format == n.secondFormat:
+		return cmp.Or(second, first), ""
 	}
-	date, wrong := t.inNotation(dates, text)
-	if order := t.Chosen["dates"]; order != "" { // a day that does not fit shows that it is the wrong one
-		date = day(text, order)
-	}
-	clock := cmp.Or(clocks.Replace(strings.ToUpper(dated.ReplaceAllString(text, "$2"))), either(field == "expected_at", "0:00", ""))
-	if wrong != "" || date != "" && clock == "" {
-		return "", cmp.Or(wrong, "a date without a time: add a time, such as 00:00")
-	}
-	for layout := range strings.FieldsSeq("15:04:05Z07:00 15:04Z07:00 15:04:05Z0700 15:04Z0700 15:04:05Z07 15:04:05 15:04 3:04:05PM 3:04PM 3PM") {
-		if at, err := time.Parse("2 January 2006 "+layout, date+" "+clock); err == nil && strings.Contains(layout, "Z") {
-			return api.TimeOf(at).String(), ""
-		} else if err == nil {
-			return t.inZone(at)
-		}
-	}
-	return "", either(dated.MatchString(text), "which is not a valid date and time", "but must be a date and time such as 2026-11-27 18:00")
-}
-
-// inZone gives the moment at which the clocks of the zone that was chosen show a time.
-func (t *table) inZone(wall time.Time) (value, wrong string) {
-	if t.zone == nil {
-		t.zone, _ = time.LoadLocation(t.settle("time_zone", "", "the file has times without a time zone")) // the parameter was checked
-	}
-	at := time.Date(wall.Year(), wall.Month(), wall.Day(), wall.Hour(), wall.Minute(), wall.Second(), wall.Nanosecond(), cmp.Or(t.zone, time.UTC))
-	shows := func(at time.Time) bool { return at.Format(time.DateTime) == wall.Format(time.DateTime) }
-	if t.Chosen["time_zone"] == "" || t.zone == nil {
-		return "", "which needs a time zone such as Europe/Berlin: specify time_zone=ZONE"
-	} else if !shows(at) || shows(at.Add(time.Hour)) || shows(at.Add(-time.Hour)) {
-		return "", "which falls in a daylight saving time change in " + t.zone.String() + ": add a UTC offset, such as +01:00"
-	}
-	return api.TimeOf(at).String(), ""
-}
-
-// dateOf is the time of the days that a spreadsheet counts.
-func dateOf(days float64, from1904 bool) time.Time {
-	at, _ := excelize.ExcelDateToTime(days, from1904) // they are not negative
-	return at.Round(time.Second)
+	return cmp.Or(first, second), ""
 }

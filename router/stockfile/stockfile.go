@@ -1,46 +1,46 @@
-// Package stockfile reads lists of stock as people have them: exports of shops, what spreadsheets save, JSON of other
-// programs. It is pure: bytes become rows, and what can't be read becomes a sentence.
-//
-// How a file is read is a value, api.ImportReading. Each part of it is proposed with a reason, and a parameter chooses another.
-// Where two readings are possible the part is a question, and the rows that depend on it are refused until it is answered.
 package stockfile
 
 import (
 	"bytes"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"stockade/router/api"
 )
 
-// Limits of a file in one request: what is imported in a minute, with 160 bytes for a row.
+// MaxBytes and MaxRows limit a file that is sent in one request. MaxRows can be imported in about a minute, and
+// MaxBytes allows about 160 bytes for each row.
 const (
 	MaxBytes = 32 << 20
 	MaxRows  = 200_000
 )
 
-// Parameters choose the parts of a reading.
+// zipSignature is the start of a ZIP archive, and therefore of every .xlsx workbook.
+const zipSignature = "PK\x03\x04"
+
+// Parameters lists the names of the import parameters, which override what Read detects.
 var Parameters = strings.Fields("encoding separator sheet heading columns decimal dates time_zone rows locations skip sums")
 
-// Options say what a file does not tell by itself.
+// Options contains the information that Read cannot get from the file itself.
 type Options struct {
-	Chosen   map[string]string     // by parameter
-	Charset  string                // that the sender names
-	Language string                // of the sender, such as pl-PL
-	Exists   func(sku string) bool // nil: nobody knows
-	Delivery bool                  // its units have come in
-	Large    bool                  // it may have more than MaxRows
+	Chosen   map[string]string     // The import parameters that the caller has set, by name.
+	Charset  string                // The charset that the request declares.
+	Language string                // The client's language, such as pl-PL. It helps to guess the encoding.
+	Exists   func(sku string) bool // Reports whether a SKU exists, to choose an encoding. It may be nil.
+	Delivery bool                  // The quantities are units received, rather than stock levels.
+	Large    bool                  // The file may have more than MaxRows rows.
 }
 
-// File is what was read.
+// File is a parsed stock file.
 type File struct {
-	Reading api.ImportReading
+	Reading api.ImportReading // How the file was interpreted.
 	Rows    []*Row
-	Sheets  []string // those of a workbook that were not read
+	Sheets  []string // The sheets of a workbook that were not imported.
 }
 
-// Error says why nothing of a file can be read. It goes on after the words "the file".
+// Error explains why a whole file cannot be read. Its text continues a sentence that starts with "the file".
 type Error string
 
 // Error implements error.
@@ -48,55 +48,70 @@ func (e Error) Error() string { return string(e) }
 
 func errorf(format string, args ...any) error { return Error(fmt.Sprintf(format, args...)) }
 
-// ErrOneLine is a text without line ends.
+// ErrOneLine is returned for a text file that has only one line.
 const ErrOneLine = Error("has only one line, but needs a heading row (such as sku,on_hand) followed by one row per SKU")
 
-// Read reads a file of whatever kind. With an error, which is an Error or one of r, the File has as much of the reading as is known.
+// Read parses a stock file in any supported format. An error is either an Error or an error from r. With an error, the
+// returned File has no rows, but its Reading contains everything that was detected so far.
 func Read(r io.Reader, o Options) (*File, error) {
 	t := &table{Options: o}
-	begin, err := io.ReadAll(io.LimitReader(r, MaxBytes))
-	if r = io.MultiReader(bytes.NewReader(begin), r); err == nil && bytes.HasPrefix(begin, []byte("PK\x03\x04")) {
-		err = t.readWorkbook(r)
-	} else if err == nil {
-		err = t.readText(t.decoded(r, begin))
-	}
-	if err == nil {
-		err = t.makeRows()
-	}
+	err := t.read(r)
 	for _, c := range t.columns {
 		t.Reading.Columns = append(t.Reading.Columns, c.ImportColumn)
 	}
-	t.Rows = either(err == nil, t.Rows, nil)
+	if err != nil {
+		t.Rows = nil
+	}
 	return &t.File, err
 }
 
-// settle adds a part to the reading and gives its value: what was chosen, else what is proposed. Without either it is a question.
-func (t *table) settle(parameter, value, reason string, options ...option) string {
-	if t.Chosen[parameter] != "" {
-		value, reason = t.Chosen[parameter], "set explicitly"
+// read loads the cells of a file into the table, and converts them to rows.
+func (t *table) read(r io.Reader) error {
+	prefix, err := io.ReadAll(io.LimitReader(r, MaxBytes))
+	if err != nil {
+		return err
 	}
-	t.Reading.Parts = append(t.Reading.Parts, part{Parameter: parameter, Value: value, Reason: reason, Asked: value == "", Options: options})
+	whole := io.MultiReader(bytes.NewReader(prefix), r)
+	if bytes.HasPrefix(prefix, []byte(zipSignature)) {
+		err = t.readWorkbook(whole)
+	} else {
+		err = t.readText(t.decodingReader(whole, prefix))
+	}
+	if err != nil {
+		return err
+	}
+	return t.convertRows()
+}
+
+// resolveParameter adds an import parameter to the reading, and returns its value. A value that the caller has set
+// overrides the detected one. If both are empty, the parameter is marked as ambiguous.
+func (t *table) resolveParameter(parameter, detected, reason string, options ...api.ImportOption) string {
+	value := detected
+	if t.Chosen[parameter] != "" {
+		value = t.Chosen[parameter]
+		reason = "set explicitly"
+	}
+	t.Reading.Parts = append(t.Reading.Parts, api.ImportPart{
+		Parameter: parameter,
+		Value:     value,
+		Reason:    reason,
+		Asked:     value == "",
+		Options:   options,
+	})
 	return value
 }
 
-// choose is the end of a sentence that asks.
-func choose(parameter string, options []option) string {
-	var answers []string
+// specifyHint returns the end of an error message that asks the user to set a parameter, such as
+// "specify rows=add or rows=first".
+func specifyHint(parameter string, options []api.ImportOption) string {
+	var settings []string
 	for _, o := range options {
-		answers = append(answers, parameter+"="+o.Value)
+		settings = append(settings, parameter+"="+o.Value)
 	}
-	return "specify " + strings.Join(answers, " or ")
+	return "specify " + strings.Join(settings, " or ")
 }
 
-type (
-	part   = api.ImportPart
-	option = api.ImportOption
-)
-
-// either is the first value if a condition holds, else the second. Both are computed.
-func either[T any](holds bool, first, second T) T {
-	if holds {
-		return first
-	}
-	return second
+// filter returns a new slice with the elements for which keep returns true.
+func filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(element T) bool { return !keep(element) })
 }

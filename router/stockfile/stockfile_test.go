@@ -392,7 +392,7 @@ func TestLarge(t *testing.T) {
 	}
 	var data strings.Builder
 	data.WriteString("sku,text,qty\r\n")
-	const rows = 3 * longestRow / 100_000
+	const rows = 3 * maxRowBytes / 100_000
 	for i := range rows {
 		fmt.Fprintf(&data, "S%d,\"%s\",%d\r\n", i, strings.Repeat("a line of text, two\r\n", 5000), i)
 	}
@@ -408,7 +408,7 @@ func TestLarge(t *testing.T) {
 }
 
 // aSKU makes names as shops have them, but for those that are refused as no SKUs, such as 100.0.
-var aSKU = rapid.StringMatching(`[A-Za-zäöüÉß0-9][A-Za-z0-9äöü ._:/#|();"-]{0,20}[A-Za-z0-9)]`).Filter(func(sku string) bool { return new(table).doubt(sku, false) == "" })
+var aSKU = rapid.StringMatching(`[A-Za-zäöüÉß0-9][A-Za-z0-9äöü ._:/#|();"-]{0,20}[A-Za-z0-9)]`).Filter(func(sku string) bool { return new(table).checkSKUCell(sku, false) == "" })
 
 // TestAnyDialect writes tables in the ways that people's programs do, and gets them back.
 func TestAnyDialect(t *testing.T) {
@@ -472,7 +472,7 @@ func FuzzRead(f *testing.F) {
 			if len(r.Lines) == 0 || len(r.Errors) == 0 && r.Fields != "" && !jsontext.Value(r.Patch()).IsValid() {
 				t.Errorf("%+v", r)
 			}
-			if r.Errors != nil || r.Skipped != "" || r.SKU != trim(r.SKU) {
+			if r.Errors != nil || r.Skipped != "" || r.SKU != trimSpace(r.SKU) {
 				continue
 			}
 			again, err := read(string(r.Finished(nil, true)), "") // as the command sends it

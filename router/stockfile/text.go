@@ -7,110 +7,132 @@ import (
 	"io"
 	"math"
 	"regexp"
-	"slices"
 	"strings"
+
+	"stockade/router/api"
 )
 
-// longestRow is how much of a text is held ahead: a gigabyte is read in pieces.
-const longestRow = 8 << 20
+// maxRowBytes is the length of the longest row that is certain to be read whole. The scanner buffers at least this much,
+// and reads a larger file in chunks.
+const maxRowBytes = 8 << 20
 
 var (
-	// separators have names where an address or a shell would change them. Two spaces or more are columns of a fixed width.
-	separators = map[string]string{"comma": ",", "semicolon": ";", "tab": "\t", "spaces": "  "}
-	hint       = regexp.MustCompile(`^(?i:sep=)([[:ascii:]])`)
-	beginsJSON = regexp.MustCompile(`^(\{|\[\PL)`) // and no heading such as [SKU]
+	// namedSeparators contains the separators that have a name, because a URL or a shell would alter the character. With
+	// "spaces", two or more spaces separate fixed-width columns.
+	namedSeparators = map[string]string{"comma": ",", "semicolon": ";", "tab": "\t", "spaces": "  "}
+	// separatorHint matches the first line with which Excel declares the separator, such as "sep=;".
+	separatorHint = regexp.MustCompile(`^(?i:sep=)([[:ascii:]])`)
+	// jsonStart matches the start of a JSON file, but not a heading such as "[SKU]".
+	jsonStart = regexp.MustCompile(`^(\{|\[\PL)`)
 )
 
-// text is the rest of a file, with one kind of line ends.
-type text struct {
-	in               *bufio.Reader // nil: all is in ahead
-	ahead            string
-	err              error
+// textScanner splits delimited text into rows and cells. Unlike encoding/csv, it tolerates incorrect quoting.
+type textScanner struct {
+	in               *bufio.Reader // It is nil once the input is exhausted or has failed.
+	buffer           string        // The text that is not scanned yet. All its lines end with "\n".
+	err              error         // The error from reading the input, other than io.EOF.
 	separator, quote string
-	binary           bool // it has a zero byte in its first line, or many
+	looksBinary      bool // The last chunk had a zero byte in its first line, or many zero bytes.
 }
 
-// fill reads so many bytes, and on to the end of a line if that is near.
-func (x *text) fill(size int64) {
-	piece, err := io.ReadAll(io.LimitReader(x.in, size))
-	end, last := x.in.ReadSlice('\n')
-	if err = cmp.Or(err, last); err != nil && !errors.Is(err, bufio.ErrBufferFull) {
-		x.in, x.err = nil, either(errors.Is(err, io.EOF), nil, err)
-	}
-	more := string(append(piece, end...))
-	first, _, _ := strings.Cut(more, "\n")
-	x.binary = strings.Contains(first, "\x00") || strings.Count(more, "\x00") > 8+len(more)/500
-	x.ahead += strings.ReplaceAll(strings.ReplaceAll(strings.ReplaceAll(more, "\x00", ""), "\r\n", "\n"), "\r", "\n")
-}
-
-// readText reads a table in text, or JSON. The separator is the one with which the headings make most sense.
-func (t *table) readText(in io.Reader) error {
-	x := &text{in: bufio.NewReader(in), quote: `"`}
-	x.fill(2 * longestRow)
-	x.ahead = strings.TrimPrefix(x.ahead, "\uFEFF")
-	all := strings.TrimSpace(x.ahead)
-	switch {
-	case x.err != nil || all == "" && !x.binary:
-		return cmp.Or(x.err, errorf("is empty"))
-	case x.binary || all[0] == '<' && strings.Contains(all, "</"):
-		return errorf("is not in a supported format: extract it if it is an archive, or save it from a spreadsheet application as .xlsx or .csv without a password")
-	case beginsJSON.MatchString(all):
-		if x.in != nil {
-			x.fill(math.MaxInt64)
+// fill appends size bytes of input to the buffer, and also the rest of the last line if it is short. It removes zero
+// bytes and normalizes the line endings.
+func (s *textScanner) fill(size int64) {
+	data, readErr := io.ReadAll(io.LimitReader(s.in, size))
+	restOfLine, lineErr := s.in.ReadSlice('\n')
+	if err := cmp.Or(readErr, lineErr); err != nil && !errors.Is(err, bufio.ErrBufferFull) {
+		s.in = nil
+		if !errors.Is(err, io.EOF) {
+			s.err = err
 		}
-		return cmp.Or(x.err, t.readJSON(x.ahead))
-	case !strings.Contains(all, "\n") && t.Chosen["heading"] != "0":
+	}
+	chunk := string(append(data, restOfLine...))
+	firstLine, _, _ := strings.Cut(chunk, "\n")
+	s.looksBinary = strings.Contains(firstLine, "\x00") || strings.Count(chunk, "\x00") > 8+len(chunk)/500
+	chunk = strings.ReplaceAll(chunk, "\x00", "")
+	chunk = strings.ReplaceAll(chunk, "\r\n", "\n")
+	s.buffer += strings.ReplaceAll(chunk, "\r", "\n")
+}
+
+// readText loads a file of delimited text or JSON into the table.
+func (t *table) readText(in io.Reader) error {
+	s := &textScanner{in: bufio.NewReader(in), quote: `"`}
+	s.fill(2 * maxRowBytes)
+	s.buffer = strings.TrimPrefix(s.buffer, "\uFEFF")
+	text := strings.TrimSpace(s.buffer)
+	switch {
+	case s.err != nil:
+		return s.err
+	case text == "" && !s.looksBinary:
+		return errorf("is empty")
+	case s.looksBinary, text[0] == '<' && strings.Contains(text, "</"):
+		return errorf("is not in a supported format: extract it if it is an archive, " +
+			"or save it from a spreadsheet application as .xlsx or .csv without a password")
+	case jsonStart.MatchString(text):
+		if s.in != nil {
+			s.fill(math.MaxInt64)
+		}
+		err := t.readJSON(s.buffer)
+		return cmp.Or(s.err, err)
+	case !strings.Contains(text, "\n") && t.Chosen["heading"] != "0":
 		return ErrOneLine
 	}
-	names, best := []string{"comma", "semicolon", "tab", "|", "^", "~", "spaces"}, -1
-	if m := hint.FindStringSubmatch(all); m != nil {
-		names = append(names, m[1])
-	}
-	var options []option
-	for _, name := range names {
-		head := t.head(x.sample(name, t))
-		line, score := t.headingIn(head)
-		if options = append(options, option{Value: name}); score > best {
-			h := head[max(line, 1)-1]
-			t.separator, best = name, score
-			x.quote = either(len(h) > 1 && strings.HasSuffix(h[0], "'") && strings.HasSuffix(h[len(h)-1], "'"), "'", x.quote)
-		}
-	}
-	t.separator = t.settle("separator", t.separator, "this separator gives the most recognizable headings", options...)
-	x.separator = cmp.Or(separators[t.separator], t.separator)
-	foreign := strings.Clone(beyondASCII.FindString(all[:min(len(all), 16<<10)])) // a heading, if one is not ASCII
-	err := t.load(x.sample(t.separator, t), x.rows(t))
-	if err != nil && t.Rows == nil && t.guess != "" && t.settleGuess([]string{foreign}) {
+	t.resolveSeparator(s, text)
+	// If no columns are recognized, the cause may be a heading that was decoded with the wrong encoding.
+	nonASCIIHeading := strings.Clone(nonASCIICell.FindString(text[:min(len(text), 16<<10)]))
+	err := t.loadRows(s.previewRows(t.separator, t), s.rows(t))
+	if err != nil && t.Rows == nil && t.guessedEncoding != "" && t.resolveEncoding([]string{nonASCIIHeading}) {
 		return errorf("has headings that are not UTF-8, and their encoding could not be detected: specify encoding=NAME")
 	}
-	return cmp.Or(x.err, err)
+	return cmp.Or(s.err, err)
 }
 
-// sample gives the rows of what was read so far, with a separator.
-func (x *text) sample(name string, t *table) source {
-	return (&text{ahead: x.ahead, separator: cmp.Or(separators[name], name), quote: x.quote}).rows(t)
-}
-
-// rows are those that a spreadsheet would show: one for each record, whatever is in its cells. A row that does not fit the headings
-// is read again, for its quotes may be inches, or within quotes.
-func (x *text) rows(t *table) source {
-	noRow := func(line string) bool {
-		cells, _ := x.split(line, false)
-		return line != "" && (len(cells) != len(t.columns) || !isFigure(cellAt(cells, t.unitsAt())))
+// resolveSeparator chooses the separator that yields the best heading row, and configures the scanner for it. It also
+// detects single quotes around the headings. text is the start of the file.
+func (t *table) resolveSeparator(s *textScanner, text string) {
+	candidates := []string{"comma", "semicolon", "tab", "|", "^", "~", "spaces"}
+	if match := separatorHint.FindStringSubmatch(text); match != nil {
+		candidates = append(candidates, match[1])
 	}
+	var options []api.ImportOption
+	best := ""
+	bestScore := -1
+	for _, candidate := range candidates {
+		options = append(options, api.ImportOption{Value: candidate})
+		first := t.firstRows(s.previewRows(candidate, t))
+		line, score := t.findHeadingRow(first)
+		if score <= bestScore {
+			continue
+		}
+		best = candidate
+		bestScore = score
+		// cleanCell has removed the opening quotes, which look like text markers.
+		headings := first[max(line, 1)-1]
+		if len(headings) > 1 && strings.HasSuffix(headings[0], "'") && strings.HasSuffix(headings[len(headings)-1], "'") {
+			s.quote = "'"
+		}
+	}
+	t.separator = t.resolveParameter("separator", best, "this separator gives the most recognizable headings", options...)
+	s.separator = separatorText(t.separator)
+}
+
+// separatorText returns the characters that a value of the separator parameter stands for.
+func separatorText(value string) string { return cmp.Or(namedSeparators[value], value) }
+
+// previewRows splits the buffered text with the given separator, without consuming the text.
+func (s *textScanner) previewRows(separator string, t *table) rowSource {
+	preview := &textScanner{buffer: s.buffer, separator: separatorText(separator), quote: s.quote}
+	return preview.rows(t)
+}
+
+// rows consumes the input and yields its rows. They are numbered as in a spreadsheet, so a row with line breaks in its
+// cells counts as one line.
+func (s *textScanner) rows(t *table) rowSource {
 	return func(yield func(*Row, []string) bool) {
-		for line := 1; x.ahead != ""; line++ {
-			cells, rest := x.split(x.ahead, false)
-			row := strings.TrimSuffix(x.ahead[:len(x.ahead)-len(rest)], "\n")
-			if first, _, several := strings.Cut(row, "\n"); several && !slices.ContainsFunc(strings.Split(row, "\n"), noRow) {
-				cells, _ = x.split(first, false)
-				rest = x.ahead[len(first)+1:]
-			} else if len(cells) != len(t.columns) && len(cells) < mostColumns {
-				loose, _ := x.split(row, true)
-				cells = either(len(loose) == len(t.columns), loose, cells)
-			}
-			if x.ahead = rest; x.in != nil && len(rest) < longestRow {
-				x.fill(2 * longestRow)
+		for line := 1; s.buffer != ""; line++ {
+			cells := s.nextRow(t)
+			if s.in != nil && len(s.buffer) < maxRowBytes {
+				s.fill(2 * maxRowBytes)
 			}
 			if !yield(&Row{Lines: []int{line}}, cells) {
 				return
@@ -119,44 +141,93 @@ func (x *text) rows(t *table) source {
 	}
 }
 
-// split gives the cells of the first row of a text.
-func (x *text) split(text string, loose bool) (cells []string, rest string) {
-	blank := strings.ReplaceAll(" \t", x.separator, "")
-	behind := math.MaxInt // how much of text is behind this line
+// nextRow removes the first row from the buffer and returns its cells. It uses the table's columns to correct two common
+// mistakes in quoting.
+func (s *textScanner) nextRow(t *table) []string {
+	cells, rest := s.splitRow(s.buffer, false)
+	rowText := strings.TrimSuffix(s.buffer[:len(s.buffer)-len(rest)], "\n")
+	firstLine, _, isMultiline := strings.Cut(rowText, "\n")
+	switch {
+	case isMultiline && s.eachLineIsRow(rowText, t):
+		// Unrelated quotation marks, such as an inch sign, have joined several rows.
+		cells, _ = s.splitRow(firstLine, false)
+		rest = s.buffer[len(firstLine)+1:]
+	case len(cells) != len(t.columns) && len(cells) < maxColumns:
+		// A quoted cell may contain quotation marks that are not doubled.
+		if lenient, _ := s.splitRow(rowText, true); len(lenient) == len(t.columns) {
+			cells = lenient
+		}
+	}
+	s.buffer = rest
+	return cells
+}
+
+// eachLineIsRow reports whether every line of the text that is not empty has all columns and a numeric quantity.
+func (s *textScanner) eachLineIsRow(text string, t *table) bool {
+	for line := range strings.SplitSeq(text, "\n") {
+		if line == "" {
+			continue
+		}
+		cells, _ := s.splitRow(line, false)
+		if len(cells) != len(t.columns) || !isNumber(cellAt(cells, t.quantityColumnIndex())) {
+			return false
+		}
+	}
+	return true
+}
+
+// splitRow returns the cells of the first row in the text, and the text after that row. See cutQuotedCell for lenient.
+func (s *textScanner) splitRow(text string, lenient bool) (cells []string, rest string) {
+	padding := strings.ReplaceAll(" \t", s.separator, "") // The whitespace that is ignored around a cell.
+	// bytesAfterLine locates the end of the current line, so that it need not be searched again for each cell.
+	bytesAfterLine := math.MaxInt
 	for {
-		if text = strings.TrimLeft(text, blank); behind > len(text) {
+		text = strings.TrimLeft(text, padding)
+		if bytesAfterLine > len(text) { // This is the first cell, or a quoted cell has crossed the end of the line.
 			line, _, _ := strings.Cut(text, "\n")
-			behind = len(text) - len(line)
+			bytesAfterLine = len(text) - len(line)
 		}
-		cell, after, ok := x.quoted(text, blank, loose)
-		if !ok {
-			cell, _, _ = strings.Cut(text[:len(text)-behind], x.separator)
-			after = text[len(cell):]
+		cell, afterCell, isQuoted := s.cutQuotedCell(text, padding, lenient)
+		if !isQuoted {
+			cell, _, _ = strings.Cut(text[:len(text)-bytesAfterLine], s.separator)
+			afterCell = text[len(cell):]
 		}
-		cells = append(cells[:min(len(cells), mostColumns)], cell)
-		if text, ok = strings.CutPrefix(after, x.separator); !ok {
-			return cells, strings.TrimPrefix(after, "\n")
+		cells = append(cells[:min(len(cells), maxColumns)], cell)
+		next, hasMoreCells := strings.CutPrefix(afterCell, s.separator)
+		if !hasMoreCells {
+			return cells, strings.TrimPrefix(afterCell, "\n")
 		}
+		text = next
 	}
 }
 
-// quoted reads a cell in quotes. It is none if a single quote in it is not at its end; loose: then that is a character, and so is one
-// behind a backslash.
-func (x *text) quoted(text, blank string, loose bool) (cell, after string, ok bool) {
-	for i, q := 1, x.quote; strings.HasPrefix(text, q) && strings.Contains(text[i:], q); i++ {
-		i += strings.Index(text[i:], q)
-		if after = text[i+1:]; !strings.HasPrefix(after, x.separator) {
-			after = strings.TrimLeft(after, blank)
+// cutQuotedCell returns the content of a quoted cell at the start of the text, and the text after the cell. It returns
+// false if the text does not start with a correctly quoted cell.
+//
+// A quotation mark inside the cell must be doubled. If lenient is set, a single quotation mark is an ordinary character
+// unless it ends the cell, and a quotation mark after a backslash always is.
+func (s *textScanner) cutQuotedCell(text, padding string, lenient bool) (cell, rest string, ok bool) {
+	if !strings.HasPrefix(text, s.quote) {
+		return "", "", false
+	}
+	for i := 1; ; i++ {
+		distance := strings.Index(text[i:], s.quote)
+		if distance < 0 {
+			return "", "", false
+		}
+		i += distance
+		rest = text[i+1:]
+		if !strings.HasPrefix(rest, s.separator) {
+			rest = strings.TrimLeft(rest, padding)
 		}
 		switch {
-		case loose && text[i-1] == '\\':
-		case strings.HasPrefix(text[i+1:], q):
+		case lenient && text[i-1] == '\\':
+		case strings.HasPrefix(text[i+1:], s.quote): // The quotation mark is doubled.
 			i++
-		case after == "" || after[0] == '\n' || strings.HasPrefix(after, x.separator):
-			return strings.ReplaceAll(text[1:i], q+q, q), after, true
-		case !loose:
+		case rest == "" || rest[0] == '\n' || strings.HasPrefix(rest, s.separator):
+			return strings.ReplaceAll(text[1:i], s.quote+s.quote, s.quote), rest, true
+		case !lenient:
 			return "", "", false
 		}
 	}
-	return "", "", false
 }

@@ -2,198 +2,178 @@ package stockfile
 
 import (
 	"bytes"
-	"cmp"
-	"errors"
 	"io"
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
-	"time"
 
 	"github.com/xuri/excelize/v2"
+
+	"stockade/router/api"
 )
 
-// maxUnpacked limits what a workbook in a request may take when it is unpacked: a few times the size of the largest table.
-const maxUnpacked = 256 << 20
+// maxUnzippedBytes limits the uncompressed size of a workbook in a request. It is a few times the size of the largest
+// table that is allowed.
+const maxUnzippedBytes = 256 << 20
 
-// uncalculated stands in a cell whose formula has no stored value.
-const uncalculated = "#UNCALCULATED"
+// uncalculatedFormula is the placeholder in a cell whose formula has no stored value.
+const uncalculatedFormula = "#UNCALCULATED"
 
 var (
-	formula      = regexp.MustCompile(`(<c(?: r="\w+")?)([^>]*[^>/])?>\s*<f(?:\s[^>]*)?(?:/>|>[^<]*</f>)\s*(<v\s*/>|<v>0?</v>)?\s*</c>`)
-	hiddenColumn = regexp.MustCompile(`<col [^>]*hidden="(1|true)"`)
-	explains     = regexp.MustCompile(`(?i)instruction|how ?to|guide|example|sample|read ?me|help|anleitung|beispiel`)
-	noUnits      = regexp.MustCompile(`[%\p{Sc}]`) // a share or a price
-	noDigits     = regexp.MustCompile(`\D`)
+	// formulaCellXML matches a formula cell whose value is missing, empty or 0. It captures the start of the tag with the
+	// cell reference, the other attributes, and the value element.
+	formulaCellXML  = regexp.MustCompile(`(<c(?: r="\w+")?)([^>]*[^>/])?>\s*<f(?:\s[^>]*)?(?:/>|>[^<]*</f>)\s*(<v\s*/>|<v>0?</v>)?\s*</c>`)
+	hiddenColumnXML = regexp.MustCompile(`<col [^>]*hidden="(1|true)"`)
+	// helpSheetName matches the name of a sheet that contains instructions or sample data.
+	helpSheetName = regexp.MustCompile(`(?i)instruction|how ?to|guide|example|sample|read ?me|help|anleitung|beispiel`)
 )
 
-// workbook is a file of a spreadsheet.
+// workbook is an open .xlsx file.
 type workbook struct {
 	*excelize.File
-	from1904      bool // it counts days from then
-	hides, merges bool // it has hidden columns, merged cells: the library needs a whole sheet in memory for these
-	err           error
+	uses1904Epoch bool  // Dates are stored as days since 1904 instead of 1900.
+	err           error // The errors from reading rows.
+
+	// To find hidden columns and merged cells, excelize loads a whole sheet into memory. These flags avoid that cost for
+	// a workbook that has none.
+	hasHiddenColumns, hasMergedCells bool
 }
 
-// readWorkbook reads the first visible sheet that has SKUs with units; those that explain come last. It asks if another one has as
-// many, or some of the same.
+// readWorkbook loads one sheet of a workbook into the table.
 func (t *table) readWorkbook(in io.Reader) error {
-	limit := either[int64](t.Large, 64*maxUnpacked, maxUnpacked)
+	limit := int64(maxUnzippedBytes)
+	if t.Large {
+		limit *= 64
+	}
 	file, err := excelize.OpenReader(in, excelize.Options{UnzipSizeLimit: limit, UnzipXMLSizeLimit: limit})
 	if err != nil || len(file.GetSheetList()) == 0 {
-		return errorf("cannot be read as a workbook: extract it if it is an archive, or save it from a spreadsheet application as .xlsx or .csv")
+		return errorf("cannot be read as a workbook: extract it if it is an archive, " +
+			"or save it from a spreadsheet application as .xlsx or .csv")
 	}
-	defer func() { _ = file.Close() }() // it has no files
-	book, names, sheet, asked := prepared(file), file.GetSheetList(), "", false
-	slices.SortStableFunc(names, func(a, b string) int { return len(explains.FindString(a)) - len(explains.FindString(b)) })
-	var options []option
-	var most map[string]bool
+	defer func() { _ = file.Close() }() // With these limits, excelize creates no temporary files.
+	return t.loadBestSheet(newWorkbook(file))
+}
+
+// loadBestSheet loads the sheet that the sheet parameter names, or else the visible sheet with the most SKUs. Sheets that
+// look like instructions are considered last, and only if no other sheet has SKUs with quantities.
+//
+// The choice is ambiguous in these cases:
+//   - A later sheet has at least as many SKUs as the best sheet before it, or shares a SKU with that sheet.
+//   - Only a sheet with instructions has SKUs, but another sheet has a table that was not recognized.
+func (t *table) loadBestSheet(book *workbook) error {
+	names := book.GetSheetList()
+	slices.SortStableFunc(names, func(a, b string) int {
+		return len(helpSheetName.FindString(a)) - len(helpSheetName.FindString(b))
+	})
+	var (
+		options     []api.ImportOption
+		bestName    string
+		bestSKUs    map[string]bool
+		bestErr     error
+		isAmbiguous bool
+	)
+	requested := t.Chosen["sheet"]
 	for _, name := range names {
-		visible, _ := book.GetSheetVisible(name) // it exists
-		if name != t.Chosen["sheet"] && (!visible || t.Chosen["sheet"] != "" || len(most) > 0 && explains.MatchString(name)) {
-			options = append(options, option{Value: name, Result: either(visible, "", "hidden")})
+		isVisible, _ := book.GetSheetVisible(name) // It fails only for an unknown sheet.
+		isHelp := helpSheetName.MatchString(name)
+		isCandidate := requested == "" && isVisible && (!isHelp || len(bestSKUs) == 0)
+		if name != requested && !isCandidate {
+			option := api.ImportOption{Value: name}
+			if !isVisible {
+				option.Result = "hidden"
+			}
+			options = append(options, option)
 			continue
 		}
-		s := &table{Options: t.Options}
-		wrong, goods := s.load(book.rows(name, s), book.rows(name, s)), s.goods()
-		options = append(options, option{Value: name, Result: "SKUs with a quantity: " + strconv.Itoa(len(goods))})
-		for sku := range goods {
-			asked = asked || most[sku]
+		sheet := &table{Options: t.Options}
+		err := sheet.loadRows(book.sheetRows(name, sheet), book.sheetRows(name, sheet))
+		skus := sheet.skusWithQuantity()
+		options = append(options, api.ImportOption{Value: name, Result: "SKUs with a quantity: " + strconv.Itoa(len(skus))})
+
+		rivalsBest := len(bestSKUs) > 0 && len(skus) >= len(bestSKUs)
+		mayBeSampleData := isHelp && len(skus) > 0 && len(t.columns) > 0
+		if rivalsBest || mayBeSampleData || haveCommonSKU(skus, bestSKUs) {
+			isAmbiguous = true
 		}
-		if len(most) > 0 && len(goods) >= len(most) || len(goods) > 0 && explains.MatchString(name) && len(t.columns) > 0 {
-			asked = true
-		}
-		if sheet == "" || len(goods) > len(most) || len(most) == 0 && len(s.Rows) > len(t.Rows) {
-			*t, sheet, most, err = *s, name, goods, wrong
+		if bestName == "" || len(skus) > len(bestSKUs) || (len(bestSKUs) == 0 && len(sheet.Rows) > len(t.Rows)) {
+			*t = *sheet
+			bestName = name
+			bestSKUs = skus
+			bestErr = err
 		}
 	}
-	t.Sheets = slices.DeleteFunc(names, func(name string) bool { return name == sheet })
-	t.settle("sheet", either(asked, "", sheet), either(asked, "more than one sheet contains stock data", "this is the visible sheet with the most SKUs"), options...)
-	if book.err != nil {
+	t.Sheets = slices.DeleteFunc(names, func(name string) bool { return name == bestName })
+	if isAmbiguous {
+		t.resolveParameter("sheet", "", "more than one sheet contains stock data", options...)
+	} else {
+		t.resolveParameter("sheet", bestName, "this is the visible sheet with the most SKUs", options...)
+	}
+	switch {
+	case book.err != nil:
 		return errorf("cannot be read: %v", book.err)
-	} else if asked || sheet == "" {
-		return errorf("has %s: %s", either(asked, "more than one sheet with stock data", "no visible sheet, or no sheet with the given name"), choose("sheet", options))
+	case isAmbiguous:
+		return errorf("has more than one sheet with stock data: %s", specifyHint("sheet", options))
+	case bestName == "":
+		return errorf("has no visible sheet, or no sheet with the given name: %s", specifyHint("sheet", options))
 	}
-	return err
+	return bestErr
 }
 
-// goods are the SKUs of a sheet that have a number of units.
-func (t *table) goods() map[string]bool {
-	all, sku, units := make(map[string]bool), t.column("sku"), t.unitsAt()
-	for i := 0; i < len(t.Rows) && units >= 0; i++ {
-		if cell := t.columns[units].cells[i]; isFigure(cell) || cell == uncalculated {
-			all[sku.cells[i]] = true
+func haveCommonSKU(a, b map[string]bool) bool {
+	for sku := range a {
+		if b[sku] {
+			return true
 		}
 	}
-	return all
+	return false
 }
 
-// prepared marks the formulas that no spreadsheet has calculated: the library would give them as empty, or as the 0 that some
-// programs write beside the wish to calculate everything.
-func prepared(file *excelize.File) *workbook {
-	props, _ := file.GetWorkbookProps() // without them the defaults hold
-	calc, _ := file.GetCalcProps()
-	book, stale := &workbook{File: file, from1904: *cmp.Or(props.Date1904, new(false))}, *cmp.Or(calc.FullCalcOnLoad, new(false))
+// skusWithQuantity returns the set of SKUs that have a number or a formula in the first quantity column.
+func (t *table) skusWithQuantity() map[string]bool {
+	skus := make(map[string]bool)
+	quantityIndex := t.quantityColumnIndex()
+	if quantityIndex < 0 {
+		return skus
+	}
+	skuColumn := t.columnFor("sku")
+	for i := range t.Rows {
+		if cell := t.columns[quantityIndex].cells[i]; isNumber(cell) || cell == uncalculatedFormula {
+			skus[skuColumn.cells[i]] = true
+		}
+	}
+	return skus
+}
+
+// newWorkbook inspects the XML of an open file, and marks the formulas that have no calculated value.
+func newWorkbook(file *excelize.File) *workbook {
+	properties, _ := file.GetWorkbookProps() // If properties are missing, the defaults apply.
+	calculation, _ := file.GetCalcProps()
+	book := &workbook{File: file, uses1904Epoch: properties.Date1904 != nil && *properties.Date1904}
+	recalculatesOnLoad := calculation.FullCalcOnLoad != nil && *calculation.FullCalcOnLoad
 	for path, content := range file.Pkg.Range {
 		xml, _ := content.([]byte)
-		book.merges = book.merges || bytes.Contains(xml, []byte("<mergeCell "))
-		book.hides = book.hides || hiddenColumn.Match(xml)
-		if !bytes.Contains(xml, []byte("</f>")) {
-			continue
+		book.hasMergedCells = book.hasMergedCells || bytes.Contains(xml, []byte("<mergeCell "))
+		book.hasHiddenColumns = book.hasHiddenColumns || hiddenColumnXML.Match(xml)
+		if bytes.Contains(xml, []byte("</f>")) {
+			file.Pkg.Store(path, markUncalculatedFormulas(xml, recalculatesOnLoad))
 		}
-		file.Pkg.Store(path, formula.ReplaceAllFunc(xml, func(cell []byte) []byte {
-			m := formula.FindSubmatch(cell)
-			if zero := bytes.Contains(m[3], []byte("0")); zero && !stale || !zero && m[3] != nil && bytes.Contains(m[2], []byte(`t="str"`)) {
-				return cell
-			}
-			return []byte(string(m[1]) + ` t="e"><v>` + uncalculated + `</v></c>`)
-		}))
 	}
 	return book
 }
 
-// rows reads a sheet twice at the same time: as it is stored, for numbers are exact there, and as it is shown.
-func (b *workbook) rows(sheet string, t *table) source {
-	return func(yield func(*Row, []string) bool) {
-		values, err := b.Rows(sheet)
-		looks, failed := b.Rows(sheet)
-		if b.err = errors.Join(b.err, err, failed); b.err != nil {
-			return
+// markUncalculatedFormulas replaces each formula that has no calculated value with uncalculatedFormula. Otherwise,
+// excelize would return an empty cell, or the 0 that some programs store when they request a recalculation on load.
+func markUncalculatedFormulas(xml []byte, recalculatesOnLoad bool) []byte {
+	return formulaCellXML.ReplaceAllFunc(xml, func(cell []byte) []byte {
+		match := formulaCellXML.FindSubmatch(cell)
+		tagStart := match[1]
+		attributes := match[2]
+		valueElement := match[3]
+		isZero := bytes.Contains(valueElement, []byte("0"))
+		isEmptyString := !isZero && valueElement != nil && bytes.Contains(attributes, []byte(`t="str"`))
+		if (isZero && !recalculatesOnLoad) || isEmptyString {
+			return cell
 		}
-		defer func() { b.err = errors.Join(b.err, values.Error(), values.Close(), looks.Close()) }()
-		spans, above := b.spans(sheet, t), []string(nil)
-		for line := 1; values.Next() && looks.Next(); line++ {
-			r := &Row{Lines: []int{line}, labels: either(values.GetRowOpts().Hidden, []string{"hidden"}, nil)}
-			cells, err := values.Columns(excelize.Options{RawCellValue: true})
-			texts, failed := looks.Columns()
-			for i, stored := range cells {
-				cells[i] = cellAt(texts, i)
-				switch {
-				case t.columns == nil && b.hides && cells[i] != "":
-					letters, _ := excelize.ColumnNumberToName(i + 1)
-					visible, _ := b.GetColVisible(sheet, letters)
-					cells[i] += either(visible, "", " (hidden)") // so its heading means nothing, unless it is chosen
-				case i >= len(t.columns) || !t.columns[i].meant():
-				case t.columns[i].Field == "sku" && isDate(cells[i], stored):
-					r.Errors = append(r.Errors, t.fault(t.columns[i], "is "+quoted(cells[i])+", "+becameDate))
-				default:
-					cells[i] = b.cell(cells[i], stored, kinds[t.columns[i].Field])
-				}
-			}
-			for _, at := range spans[line] {
-				cells = append(cells, make([]string, max(0, at+1-len(cells)))...)
-				cells[at] = cellAt(above, at)
-			}
-			above = cells
-			if b.err = errors.Join(b.err, err, failed); b.err != nil || !yield(r, cells) {
-				return
-			}
-		}
-	}
-}
-
-// spans gives, by line, the cells that are merged with the one above. They say the same, but units are there only once.
-func (b *workbook) spans(sheet string, t *table) map[int][]int {
-	if !b.merges || t.columns == nil {
-		return nil
-	}
-	all := make(map[int][]int)
-	merged, _ := b.GetMergeCells(sheet, true) // an error comes again
-	for _, span := range merged {
-		column, from, _ := excelize.CellNameToCoordinates(span.GetStartAxis())
-		_, to, _ := excelize.CellNameToCoordinates(span.GetEndAxis())
-		if at := column - 1; from > t.heading && at >= 0 && at < len(t.columns) && t.columns[at].meant() && t.columns[at].apiName() != "on_hand" {
-			for line := from + 1; line <= min(to, from+MaxRows); line++ {
-				all[line] = append(all[line], at)
-			}
-		}
-	}
-	return all
-}
-
-// cell gives a name as it is shown, and a number or a time as it is stored.
-func (b *workbook) cell(shown, stored string, k kind) string {
-	days, err := strconv.ParseFloat(stored, 64)
-	number, name := exact(stored), k == isText || k == isLabel
-	switch {
-	case k == isTime && serial.MatchString(stored) || !name && isDate(shown, stored):
-		return strings.TrimSuffix(dateOf(days, b.from1904).Format(time.DateTime), either(strings.Contains(shown, ":"), "", " 00:00:00"))
-	case err != nil || shown == stored: // such as a text, which may have any mark
-		return stored
-	case shown == "TRUE" || shown == "FALSE" || k == isUnits && noUnits.MatchString(shown):
-		return shown
-	case !name:
-		return unambiguous(stored)
-	case shown == "" || exponent.MatchString(shown) || isFigure(shown) && shown[0] != '0' && strings.Contains(noDigits.ReplaceAllString(shown, ""), number):
-		return number
-	}
-	return shown
-}
-
-// isDate reports whether a number is shown without its digits, as a day is.
-func isDate(shown, stored string) bool {
-	days, _ := strconv.ParseFloat(stored, 64)
-	whole, _, _ := strings.Cut(exact(stored), ".")
-	return days > 366 && shown != "" && shown != stored && !exponent.MatchString(shown) && !strings.Contains(noDigits.ReplaceAllString(shown, ""), whole)
+		return []byte(string(tagStart) + ` t="e"><v>` + uncalculatedFormula + `</v></c>`)
+	})
 }

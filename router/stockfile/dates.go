@@ -1,0 +1,125 @@
+package stockfile
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/xuri/excelize/v2"
+
+	"stockade/router/api"
+)
+
+// lastMillisecond is added to a count time that has no fractional seconds, because such a time means the end of its
+// second.
+const lastMillisecond = 999
+
+// canonicalDateLayout is the layout of the dates that parseDate returns. Error messages show dates in this layout.
+const canonicalDateLayout = "2 January 2006"
+
+var (
+	// dateAndTime captures the date and the optional time of day in a cell.
+	dateAndTime = regexp.MustCompile(`^(\d+[-/.]\d+[-/.]\d+|\d+[ -]\pL+[ -]\d{4}|\pL+ \d+, \d{4})(?:,?[T ]+(.+))?$`)
+	// twoDigitYear captures the day and month, and the year, of a date without a century.
+	twoDigitYear = regexp.MustCompile(`^(\d\d?[/.]\d+[/.])(\d\d)$`)
+	// serialDate matches a date that is written as a number of days, as spreadsheets store it.
+	serialDate        = regexp.MustCompile(`^\d{5}([.,]\d+)?$`)
+	fractionalSeconds = regexp.MustCompile(`:\d\d:\d\d[.,]\d`)
+
+	// timeOfDayReplacer rewrites a time of day in upper case so that it fits timeOfDayLayouts.
+	timeOfDayReplacer = strings.NewReplacer(" ", "", "\u202F", "", "UTC+", "+", "UTC", "Z", "GMT+", "+", "GMT", "Z", "UHR", "")
+
+	// unambiguousDateLayouts do not depend on the dates parameter.
+	unambiguousDateLayouts = []string{
+		"2006-1-2", "2006/1/2", "2006.1.2", "2.1.2006",
+		"2 Jan 2006", "2-Jan-2006", "2 January 2006", "Jan 2, 2006", "January 2, 2006",
+	}
+	dayFirstLayouts   = slices.Concat(unambiguousDateLayouts, []string{"2/1/2006", "2-1-2006"})
+	monthFirstLayouts = slices.Concat(unambiguousDateLayouts, []string{"1/2/2006", "1-2-2006"})
+	timeOfDayLayouts  = []string{
+		"15:04:05Z07:00", "15:04Z07:00", "15:04:05Z0700", "15:04Z0700", "15:04:05Z07",
+		"15:04:05", "15:04", "3:04:05PM", "3:04PM", "3PM",
+	}
+)
+
+// parseDate returns the date in a cell in canonicalDateLayout, or an empty string if the cell has no valid date. The
+// order, "dmy" or "mdy", matters only for dates that have slashes or dashes and end with the year.
+func parseDate(cell, order string) string {
+	date := dateAndTime.ReplaceAllString(cell, "$1")
+	date = twoDigitYear.ReplaceAllString(date, "${1}20$2")
+	layouts := monthFirstLayouts
+	if order == "dmy" {
+		layouts = dayFirstLayouts
+	}
+	for _, layout := range layouts {
+		if parsed, err := time.Parse(layout, date); err == nil {
+			return parsed.Format(canonicalDateLayout)
+		}
+	}
+	return ""
+}
+
+// parseTime returns a cell as an RFC 3339 time, or describes why the cell is invalid or ambiguous. Only the field
+// expected_at accepts a date without a time of day.
+func (t *table) parseTime(cell, field string) (value, problem string) {
+	if serialDate.MatchString(cell) {
+		days, _ := strconv.ParseFloat(strings.Replace(cell, ",", ".", 1), 64)
+		cell = strings.TrimSuffix(serialDateToTime(days, false).Format(time.DateTime), " 00:00:00")
+	}
+	date, problem := t.parseInNotation(dateNotation, cell)
+	if problem != "" {
+		return "", problem
+	}
+	// An explicit order has no fallback, because a date that does not fit shows that the order is wrong.
+	if order := t.Chosen["dates"]; order != "" {
+		date = parseDate(cell, order)
+	}
+	timeOfDay := timeOfDayReplacer.Replace(strings.ToUpper(dateAndTime.ReplaceAllString(cell, "$2")))
+	if timeOfDay == "" && field == "expected_at" {
+		timeOfDay = "0:00"
+	}
+	if date != "" && timeOfDay == "" {
+		return "", "a date without a time: add a time, such as 00:00"
+	}
+	for _, layout := range timeOfDayLayouts {
+		parsed, err := time.Parse(canonicalDateLayout+" "+layout, date+" "+timeOfDay)
+		if err != nil {
+			continue
+		}
+		if hasOffset := strings.Contains(layout, "Z"); hasOffset {
+			return api.TimeOf(parsed).String(), ""
+		}
+		return t.applyTimeZone(parsed)
+	}
+	if dateAndTime.MatchString(cell) {
+		return "", "which is not a valid date and time"
+	}
+	return "", "but must be a date and time such as 2026-11-27 18:00"
+}
+
+// applyTimeZone interprets a wall-clock time in the zone of the time_zone parameter, and returns it in RFC 3339 format.
+// It reports a problem if no zone is set, or if the time does not occur exactly once in that zone.
+func (t *table) applyTimeZone(wall time.Time) (value, problem string) {
+	if t.timeZone == nil {
+		name := t.resolveParameter("time_zone", "", "the file has times without a time zone")
+		t.timeZone, _ = time.LoadLocation(name) // The caller has validated the parameter.
+	}
+	if t.Chosen["time_zone"] == "" || t.timeZone == nil {
+		return "", "which needs a time zone such as Europe/Berlin: specify time_zone=ZONE"
+	}
+	year, month, day := wall.Date()
+	local := time.Date(year, month, day, wall.Hour(), wall.Minute(), wall.Second(), wall.Nanosecond(), t.timeZone)
+	showsWallTime := func(at time.Time) bool { return at.Format(time.DateTime) == wall.Format(time.DateTime) }
+	if !showsWallTime(local) || showsWallTime(local.Add(time.Hour)) || showsWallTime(local.Add(-time.Hour)) {
+		return "", "which falls in a daylight saving time change in " + t.timeZone.String() + ": add a UTC offset, such as +01:00"
+	}
+	return api.TimeOf(local).String(), ""
+}
+
+// serialDateToTime converts a spreadsheet's number of days to a time, rounded to the second.
+func serialDateToTime(days float64, uses1904Epoch bool) time.Time {
+	at, _ := excelize.ExcelDateToTime(days, uses1904Epoch) // It fails only for negative numbers.
+	return at.Round(time.Second)
+}

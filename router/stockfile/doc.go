@@ -1,0 +1,20 @@
+// Package stockfile parses lists of SKUs and quantities in the forms that merchants have: exports of shop systems, CSV
+// files and Excel workbooks, and the JSON of other programs. It does no I/O apart from reading its input.
+//
+// Read detects how a file is written, and describes the result in an api.ImportReading. The reading has one part for
+// each import parameter, such as the separator or the decimal mark, with the detected value and the reason for it. The
+// caller can override each part with the parameter of the same name. If a file can be read in two ways, the part is
+// marked as ambiguous, and the rows that depend on it are rejected until the caller sets the parameter.
+//
+// Read works in these steps:
+//
+//  1. Decode the bytes (encoding.go), and split them into rows of cells (text.go, json.go, workbook.go).
+//  2. Find the heading row (heading_row.go), and map each heading to a field (headings.go, column_mapping.go).
+//  3. Keep the cells of the mapped columns (table.go), and check the mapping against them (column_checks.go).
+//  4. Detect how numbers and dates are written (notation.go), and convert the cells (convert.go, numbers.go, dates.go,
+//     sku_cells.go).
+//  5. Skip the rows that are not sellable stock (skip.go, totals.go), and merge the rows of each SKU (merge.go).
+//
+// Inside the package, a result named problem is a part of an error message for the user. It continues a sentence such
+// as `is "12x", …`, and is empty if there is no error.
+package stockfile

@@ -1,0 +1,51 @@
+package stockfile
+
+// fieldKind is the type of the cells in a column.
+type fieldKind uint8
+
+const (
+	kindNone      fieldKind = iota // The kind of an unmapped column or an unknown field.
+	kindQuantity                   // A number of units in stock.
+	kindDeduction                  // A number of units that are on hand, but are reserved or unsellable.
+	kindNumber                     // Any other whole number.
+	kindText
+	kindLabel // A location or a condition, by which rows can be skipped.
+	kindBoolean
+	kindTime
+	kindJSON
+)
+
+func (k fieldKind) isNumeric() bool {
+	return k == kindQuantity || k == kindDeduction || k == kindNumber
+}
+
+// fieldsByKind lists the fields that a column can be mapped to. Most have the name of an API field. The others are:
+//   - stock: a quantity whose heading does not say whether it is available or on hand
+//   - counted: a new inventory count, beside which on_hand is the quantity before the count
+//   - was: the quantity on hand before the count
+//   - unsellable: damaged or blocked units
+//   - place and condition: the location and the state of the row's units
+var fieldsByKind = map[fieldKind][]string{
+	kindQuantity:  {"on_hand", "available", "stock", "counted", "was"},
+	kindDeduction: {"reserved", "unsellable"},
+	kindNumber: {
+		"booked", "safety_stock", "backorder_limit", "low_at", "max_per_reservation", "max_per_buyer",
+		"default_ttl_seconds", "max_ttl_seconds", "max_hold_seconds",
+	},
+	kindText:    {"sku", "name", "limit_group", "late_confirm", "exported_at"},
+	kindLabel:   {"place", "condition"},
+	kindBoolean: {"watch", "require_token", "buyer_required"},
+	kindTime:    {"sale_starts_at", "sale_ends_at", "expected_at", "counted_at"},
+	kindJSON:    {"components", "metadata"},
+}
+
+// fieldKinds maps each field to its kind.
+var fieldKinds = func() map[string]fieldKind {
+	kinds := make(map[string]fieldKind)
+	for kind, fields := range fieldsByKind {
+		for _, field := range fields {
+			kinds[field] = kind
+		}
+	}
+	return kinds
+}()

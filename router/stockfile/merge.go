@@ -1,0 +1,144 @@
+package stockfile
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"stockade/router/api"
+)
+
+// mergeRows combines the rows of each SKU into the first one. If several rows of a SKU have a quantity, they are rejected
+// unless the rows parameter or the locations parameter says how to combine them.
+func (t *table) mergeRows() error {
+	rowsBySKU := make(map[string][]*Row, len(t.Rows))
+	for _, r := range t.Rows {
+		if r.SKU != "" && r.Skipped == "" {
+			rowsBySKU[r.SKU] = append(rowsBySKU[r.SKU], r)
+		}
+	}
+	var options []api.ImportOption // The effect of each value of the rows parameter on an example SKU.
+	anyRejected := false
+	for _, first := range t.Rows {
+		rows := rowsBySKU[first.SKU]
+		if len(rows) < 2 || rows[0] != first {
+			continue
+		}
+		withQuantity := filter(rows, func(r *Row) bool { return r.Units != nil })
+		problem := t.checkMergeable(withQuantity)
+		// The example is the first SKU that is rejected, or else the first SKU with several quantities.
+		if (len(withQuantity) > 1 && options == nil) || (problem != "" && !anyRejected) {
+			options = mergeOptions(withQuantity)
+		}
+		if problem != "" {
+			anyRejected = true
+			for _, r := range rows {
+				r.rejectSKU(problem)
+			}
+			continue
+		}
+		for _, r := range rows[1:] {
+			first.absorb(r, t.Chosen["rows"] == "first")
+		}
+	}
+	if err := t.resolveRowsParameter(options, anyRejected); err != nil {
+		return err
+	}
+	t.Rows = slices.DeleteFunc(t.Rows, func(r *Row) bool { return r.Lines == nil }) // These rows were absorbed.
+	return nil
+}
+
+// mergeOptions returns the values of the rows parameter, each with the quantity that it yields for the rows of one SKU.
+func mergeOptions(rows []*Row) []api.ImportOption {
+	var total int64
+	for _, r := range rows {
+		total += *r.Units
+	}
+	return []api.ImportOption{
+		{Value: "add", Result: fmt.Sprint(rows[0].SKU, " has ", total)},
+		{Value: "first", Result: fmt.Sprint(rows[0].SKU, " has ", *rows[0].Units)},
+	}
+}
+
+// resolveRowsParameter adds the rows parameter to the reading, if a SKU has several quantities or the file has locations.
+// It returns an error for a file with locations unless the caller has said how to treat them, because a file that omits
+// a location would understate the stock.
+func (t *table) resolveRowsParameter(options []api.ImportOption, anyRejected bool) error {
+	const allLocations = "the file includes all locations"
+	hasLocations := slices.ContainsFunc(t.Rows, func(r *Row) bool { return r.location != "" })
+	if options == nil && !hasLocations {
+		return nil
+	}
+	detected, reason := "", "a SKU appears in more than one row"
+	if options == nil {
+		options = []api.ImportOption{{Value: "add", Result: allLocations}}
+		reason = "a SKU may have stock at locations that are not in the file"
+	}
+	if t.Chosen["locations"] != "" && !anyRejected {
+		detected, reason = "add", allLocations
+	}
+	t.resolveParameter("rows", detected, reason, options...)
+	if hasLocations && t.Chosen["rows"] == "" && t.Chosen["locations"] == "" {
+		return errorf("lists stock by location (column %q). If it includes every location of its SKUs, "+
+			"the quantities can be added up: specify locations=all", t.columnFor("place").displayName())
+	}
+	return nil
+}
+
+// checkMergeable describes why the rows of a SKU cannot be merged, or returns an empty string if they can. The locations
+// parameter allows merging only if no two rows have the same location and condition.
+func (t *table) checkMergeable(rows []*Row) (problem string) {
+	if len(rows) < 2 || t.Chosen["rows"] != "" {
+		return ""
+	}
+	var lines []string
+	distinctLabels := make(map[string]bool)
+	for _, r := range rows {
+		lines = append(lines, strconv.Itoa(r.Lines[0]))
+		distinctLabels[strings.Join(r.labels, "\n")] = true
+	}
+	if t.Chosen["locations"] != "" && len(distinctLabels) == len(rows) {
+		return ""
+	}
+	lineList := abbreviate(strings.Join(lines, ", "), 60)
+	return "is " + quoteCell(rows[0].SKU) + " in more than one row (" + lineList + "): specify rows=add or rows=first"
+}
+
+// absorb merges another row of the same SKU into r, and clears other.Lines to mark it for removal. If keepFirst is set
+// and both rows have a quantity, it takes only the line numbers and a missing name from the other row.
+func (r *Row) absorb(other *Row, keepFirst bool) {
+	r.Lines = append(r.Lines, other.Lines...)
+	other.Lines = nil
+	r.Name = cmp.Or(r.Name, other.Name)
+	if keepFirst && r.Units != nil && other.Units != nil {
+		return
+	}
+	if r.Counted != nil || other.Counted != nil { // A location that was not counted keeps its previous quantity.
+		r.Counted = addOptional(cmp.Or(r.Counted, r.previousOnHand), cmp.Or(other.Counted, other.previousOnHand))
+	}
+	if other.ExportedAt != r.ExportedAt {
+		r.ExportedAt = 0
+	}
+	r.Units = addOptional(r.Units, other.Units)
+	r.Booked = addOptional(r.Booked, other.Booked)
+	r.previousOnHand = addOptional(r.previousOnHand, other.previousOnHand)
+	r.Errors = append(r.Errors, other.Errors...)
+	r.Exported = r.Exported && other.Exported
+	r.safetyStock = cmp.Or(r.safetyStock, other.safetyStock)
+
+	if conflicts(r.Time, other.Time) || conflicts(r.Fields, other.Fields) || conflicts(r.metadata, other.metadata) {
+		r.rejectSKU("is " + quoteCell(r.SKU) + ", whose rows have different policy fields, metadata, or count times: " +
+			"use the same values in every row")
+	}
+	r.Time = cmp.Or(r.Time, other.Time)
+	r.Fields = cmp.Or(r.Fields, other.Fields)
+	r.metadata = cmp.Or(r.metadata, other.metadata)
+}
+
+// conflicts reports whether two values are both set and differ.
+func conflicts[T comparable](a, b T) bool {
+	var unset T
+	return a != unset && b != unset && a != b
+}

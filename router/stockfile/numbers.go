@@ -1,0 +1,106 @@
+package stockfile
+
+import (
+	"cmp"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+)
+
+var (
+	// decimalPointNumber matches a number with an optional decimal point, and captures the sign, the integer part and the
+	// fraction. Commas or spaces may separate the thousands. Commas may also separate pairs of digits, as in India.
+	decimalPointNumber = regexp.MustCompile(`^\+?(-?)(\d+|[1-9]\d{0,2}(?:(?:,\d{2})*(?:,\d{3})+|(?: \d{3})+))(?:\.(\d*))?$`)
+	// scientificNumber matches a number such as 1.2E+03, and captures the integer part, the fraction and the exponent.
+	// Spreadsheets shorten large numbers in this way, and may drop their last digits.
+	scientificNumber = regexp.MustCompile(`^\+?(-?\d+)(?:[.,](\d+))?[eE]([+-]?\d+)$`)
+	// smallInteger matches an integer other than zero that is too small for a thousands separator.
+	smallInteger = regexp.MustCompile(`^-?0*[1-9]\d{0,2}$`)
+
+	// numberSymbolReplacer replaces the Unicode minus sign with a hyphen, and Swiss thousands separators with spaces.
+	numberSymbolReplacer      = strings.NewReplacer("\u2212", "-", "'", " ", "’", " ")
+	pointCommaSwapper         = strings.NewReplacer(".", ",", ",", ".")
+	thousandsSeparatorRemover = strings.NewReplacer(",", "", " ", "")
+)
+
+// parseDecimal parses a number whose decimal mark is "point" or "comma". It returns the number in canonical form, which
+// has no thousands separators, no redundant zeros, and a point only before a fraction. It returns an empty string if the
+// text is not a number.
+func parseDecimal(text, mark string) string {
+	if text == "" || (text[0] != '0' && strings.Trim(text, "0123456789") == "") {
+		return text
+	}
+	// NFKC converts full-width digits and all kinds of spaces to ASCII.
+	text = numberSymbolReplacer.Replace(norm.NFKC.String(strings.TrimSpace(text)))
+	if mark == "comma" {
+		text = pointCommaSwapper.Replace(text)
+	}
+	match := decimalPointNumber.FindStringSubmatch(text)
+	if match == nil {
+		return ""
+	}
+	sign := match[1]
+	integer := cmp.Or(strings.TrimLeft(thousandsSeparatorRemover.Replace(match[2]), "0"), "0")
+	fraction := strings.TrimRight(match[3], "0")
+	if fraction == "" {
+		return sign + integer
+	}
+	return sign + integer + "." + fraction
+}
+
+// isNumber reports whether the text is a number with either decimal mark.
+func isNumber(text string) bool {
+	return parseDecimal(text, "point") != "" || parseDecimal(text, "comma") != ""
+}
+
+// roundStoredNumber rounds a number that a program has stored to nine decimals, which removes floating-point noise. It
+// returns integers, very large numbers and other text unchanged.
+func roundStoredNumber(stored string) string {
+	value, err := strconv.ParseFloat(stored, 64)
+	if err == nil && math.Abs(value) < 1<<53 && strings.ContainsAny(stored, ".eE") {
+		return parseDecimal(strconv.FormatFloat(value, 'f', 9, 64), "point")
+	}
+	return stored
+}
+
+// formatUnambiguously formats a stored number so that its decimal point cannot be mistaken for a thousands separator.
+// For example, 1.234 becomes 1.2340.
+func formatUnambiguously(stored string) string {
+	number := roundStoredNumber(stored)
+	if strings.Contains(number, ".") && parseDecimal(number, "comma") != "" {
+		return number + "0"
+	}
+	return number
+}
+
+// parseInteger returns a cell as a whole number in canonical form, or describes why the cell is invalid.
+func (t *table) parseInteger(cell string) (digits, problem string) {
+	if match := scientificNumber.FindStringSubmatch(cell); match != nil {
+		return expandScientific(match[1], match[2], match[3])
+	}
+	digits, problem = t.parseInNotation(decimalNotation, cell)
+	if strings.Contains(digits, ".") {
+		problem = "but must be a whole number"
+		if withPoint := parseDecimal(cell, "point"); withPoint != "" && !strings.Contains(withPoint, ".") {
+			problem += ". If it means " + withPoint + ", specify decimal=point"
+		}
+		return "", problem
+	}
+	if digits == "" && problem == "" {
+		return "", "which is not a number"
+	}
+	return digits, problem
+}
+
+// expandScientific converts the parts of a number in scientific notation to a whole number. It reports a problem unless
+// all digits of that number are written out.
+func expandScientific(integer, fraction, exponent string) (digits, problem string) {
+	shift, err := strconv.Atoi(exponent)
+	if err != nil || shift < 0 || shift > len(fraction) || strings.Trim(fraction[shift:], "0") != "" {
+		return "", "which may have been rounded: format the column as a number without decimals"
+	}
+	return parseDecimal(integer+fraction[:shift], "point"), ""
+}

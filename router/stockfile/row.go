@@ -1,0 +1,129 @@
+package stockfile
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"stockade/router/api"
+)
+
+// Row contains the data that a file has for one SKU. A number is nil if the file does not provide it.
+type Row struct {
+	Lines     []int // The line numbers in the file, from 1. A merged row has several.
+	SKU, Name string
+	Units     *int64   // The initial stock of a new SKU, including its safety stock, or the units of a restock.
+	Counted   *int64   // The units on hand according to an inventory count.
+	Booked    *int64   // The book inventory at the time of the export (see api.SKU).
+	Time      api.Time // The time of the count, or zero if the row has none.
+
+	// CountFromExport reports that Counted comes from the on_hand column. In an exported file, that column still has the
+	// old value in rows that were not edited.
+	Exported bool
+
+	// FieldsJSON contains the policy fields and the metadata as members of a JSON object. Each starts with a comma.
+	Fields string
+	Errors []api.FieldError
+
+	// SkipReason says why the row is not imported, such as "a total of other rows". It is empty for other rows.
+	Skipped string
+
+	// ExportedAt is the time at which Booked was exported, or zero if it is unknown.
+	ExportedAt api.Time
+
+	table          *table
+	cellCount      int
+	filledCells    int      // The number of cells that are not empty.
+	hasExtraCell   bool     // A cell to the right of the last heading is not empty.
+	skuIsLiteral   bool     // The SKU cell is marked as text, or the file has Stockade's own format.
+	equalsTotal    bool     // The quantity appears to be a total of other rows.
+	labels         []string // The locations, conditions and section title, and hiddenLabel for a hidden row.
+	location       string
+	metadata       string // The metadata as JSON.
+	previousOnHand *int64 // The units on hand before the count.
+	safetyStock    int64
+}
+
+// PatchJSON returns the policy fields and metadata of the row as an encoded api.PatchSKURequest.
+func (r *Row) Patch() []byte { return []byte("{" + strings.TrimPrefix(r.Fields, ",") + "}") }
+
+// AppendJSON appends the row as a line of JSON. Read parses that line to the same row regardless of the other lines, so
+// a large file can be sent in parts. Without withCounts, the line has only the fields that are needed to create the SKU.
+func (r *Row) Finished(b []byte, withCounts bool) []byte {
+	b = append(b, `{"sku":`+quoteJSON(r.SKU)+r.Fields...)
+	if !withCounts {
+		b = appendMember(b, "on_hand", r.Units)
+		return append(b, "}\n"...)
+	}
+	var available *int64
+	if r.Units != nil {
+		available = new(*r.Units - r.safetyStock)
+	}
+	b = appendMember(b, "available", available)
+	b = appendMember(b, "booked", r.Booked)
+	switch {
+	case r.Uncounted() != nil:
+	case r.Exported:
+		b = appendMember(b, "on_hand", r.Counted)
+	default:
+		b = appendMember(b, "counted", r.Counted)
+	}
+	if r.Time != 0 {
+		b = appendMember(b, "counted_at", r.Time)
+	}
+	if r.ExportedAt != 0 {
+		b = appendMember(b, "exported_at", r.ExportedAt)
+	}
+	return append(b, "}\n"...)
+}
+
+// appendMember appends a comma and a member of a JSON object.
+func appendMember(b []byte, name string, value any) []byte {
+	encoded, _ := json.Marshal(value) // The value is a number, a time or nil.
+	return fmt.Appendf(b, ",%q:%s", name, encoded)
+}
+
+// AddColumnNames sets the Column of each error to the file's column for the invalid field. It returns errs.
+func (r *Row) Named(errs []api.FieldError) []api.FieldError {
+	for i := range errs {
+		field, _, _ := strings.Cut(strings.TrimPrefix(*errs[i].Pointer, "/"), "/")
+		for _, c := range r.table.columns {
+			if c.isMapped() && c.apiField() == field {
+				errs[i].Column = r.table.cellError(c, "").Column
+				break
+			}
+		}
+	}
+	return errs
+}
+
+// rejectSKU adds an error about the row's SKU cell.
+func (r *Row) rejectSKU(detail string) {
+	r.Errors = append(r.Errors, r.table.cellError(r.table.columnFor("sku"), detail))
+}
+
+// MissingColumnError returns an error about a field for which the file has no column.
+func (r *Row) Lacks(field, detail string) api.FieldError {
+	return r.table.cellError(&column{ImportColumn: api.ImportColumn{Field: field, Heading: field}}, detail)
+}
+
+// MissingQuantityError returns the error for a row that has no quantity, which a new SKU and a restock both need.
+func (r *Row) WithoutUnits() api.FieldError {
+	if i := r.table.quantityColumnIndex(); i >= 0 {
+		return r.table.cellError(r.table.columns[i], "must contain a quantity")
+	}
+	return r.Lacks("on_hand", "is missing: to take the quantity from another column, specify columns=on_hand=HEADING")
+}
+
+// CheckUsableAsCount returns an error if the row's quantity cannot be used as an inventory count, because its column may
+// contain only the available units. It returns nil if the quantity can be used, or if the file has no quantity column.
+func (r *Row) Uncounted() *api.FieldError {
+	t := r.table
+	i := t.quantityColumnIndex()
+	if i < 0 || t.columnFor("on_hand") != nil || t.columnFor("counted") != nil {
+		return nil
+	}
+	c := t.columns[i]
+	return new(t.cellError(c, "may be the available quantity rather than all units on hand. "+
+		"To use it as an inventory count, specify columns=on_hand="+c.displayName()))
+}

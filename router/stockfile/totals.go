@@ -1,0 +1,186 @@
+package stockfile
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+
+	"stockade/router/api"
+)
+
+// skippedAsTotal is the skip reason of a row that adds up other rows.
+const skippedAsTotal = "a total of other rows"
+
+// totalWords and averageWords are the normalized words with which people name a summary row.
+var (
+	totalWords   = strings.Fields("total totals subtotal grandtotal sum summe zwischensumme gesamt gesamtsumme insgesamt somme soustotal totale totaal totalgeneral totalt razem suma celkem toplam итого 合計 合计")
+	averageWords = strings.Fields("average durchschnitt mittelwert moyenne promedio")
+)
+
+// skipTotalRows skips the rows that are named like a total and whose quantity is the sum of other rows.
+//
+// A row that meets only one of these conditions is ambiguous. It is rejected unless the sums parameter says how to treat
+// it. A file in Stockade's own format has no ambiguous rows.
+func (t *table) skipTotalRows() {
+	rows := filter(t.Rows, func(r *Row) bool { return r.Units != nil && r.Skipped != skippedAsTotal })
+	if t.columnFor("place") != nil {
+		markTotalLocations(rows)
+	}
+	markParentRows(rows)
+	markRunningTotals(rows)
+	bottomUp := slices.Clone(rows) // A total may also be above its rows.
+	slices.Reverse(bottomUp)
+	markRunningTotals(bottomUp)
+	if imported := filter(rows, func(r *Row) bool { return r.Skipped == "" }); len(imported) < len(rows) {
+		markRunningTotals(imported) // A total may exclude the rows that are skipped.
+	}
+
+	var options []api.ImportOption
+	for _, r := range rows {
+		if r.Skipped != "" {
+			continue
+		}
+		hasTotalName := isSummaryName(r.SKU)
+		if r.equalsTotal && hasTotalName {
+			r.Skipped = skippedAsTotal
+			continue
+		}
+		isAmbiguous := r.equalsTotal || (hasTotalName && r.SKU != "")
+		if !isAmbiguous || t.isNativeFormat {
+			continue
+		}
+		if options == nil { // The first ambiguous row is the example.
+			options = []api.ImportOption{
+				{Value: "skip", Result: r.SKU + " is skipped"},
+				{Value: "goods", Result: fmt.Sprint(r.SKU, " has ", *r.Units)},
+			}
+			t.resolveParameter("sums", "", "a row may be a total of other rows", options...)
+		}
+		switch t.Chosen["sums"] {
+		case "skip":
+			r.Skipped = skippedAsTotal
+		case "":
+			r.rejectSKU("is " + quoteCell(r.SKU) + ", which may be a total of other rows: " + specifyHint("sums", options))
+		}
+	}
+}
+
+// isSummaryName reports whether a SKU cell is empty, contains a word for "total", or is a word for "average".
+func isSummaryName(sku string) bool {
+	isTotalWord := func(word string) bool { return slices.Contains(totalWords, normalize(word)) }
+	return sku == "" || slices.Contains(averageWords, normalize(sku)) || slices.ContainsFunc(strings.Fields(sku), isTotalWord)
+}
+
+// markParentRows sets equalsTotal in each row whose quantity is the sum of two or more variants directly below it, such
+// as TEE above TEE-S and TEE-M.
+func markParentRows(rows []*Row) {
+	for i, parent := range rows {
+		var variants int
+		var units int64
+		for _, r := range rows[i+1:] {
+			if !isVariantOf(r.SKU, parent.SKU) {
+				break
+			}
+			variants++
+			units += *r.Units
+		}
+		if variants > 1 && units > 0 && units == *parent.Units {
+			parent.equalsTotal = true
+		}
+	}
+}
+
+// isVariantOf reports whether sku starts with parent and a delimiter.
+func isVariantOf(sku, parent string) bool {
+	suffix, found := strings.CutPrefix(sku, parent)
+	return found && parent != "" && strings.IndexAny(suffix, "-_./ ") == 0
+}
+
+// markRunningTotals sets equalsTotal in each row whose quantity is the sum of all earlier rows, or of the rows since the
+// last total. It also marks a last row whose quantity is the number of rows.
+//
+// Quantities can add up by chance, so a row must also be named like a total or look different from the product rows.
+func markRunningTotals(rows []*Row) {
+	var (
+		groupUnits  int64  // The units since the last total.
+		groupRows   int    // The rows since the last total whose quantity is not zero.
+		totalUnits  int64  // The units of all product rows so far.
+		productRows int64  // The number of product rows so far.
+		seenShapes  uint64 // The union of their shapes (see shapeBit).
+		fewestCells int    // Their smallest number of filled cells.
+	)
+	for i, r := range rows {
+		units := *r.Units
+		hasTotalName := isSummaryName(r.SKU)
+		shape := shapeBit(r.SKU)
+		hasSpace := strings.Contains(r.SKU, " ")
+
+		equalsSum := (groupRows > 0 && units == groupUnits) || (productRows > 0 && units == totalUnits)
+		equalsRowCount := i == len(rows)-1 && productRows > 1 && units == productRows && hasSpace
+
+		mayBeCaption := units > 0 && (hasSpace || !strings.ContainsAny(r.SKU, "0123456789"))
+		hasNewShape := mayBeCaption && seenShapes&shape == 0
+		hasFewerCells := mayBeCaption && r.filledCells < min(fewestCells, 4)
+		looksDifferent := hasNewShape || hasFewerCells
+		if groupRows == 1 { // Having the same quantity as one other row is weak evidence, so both signs are required.
+			looksDifferent = hasNewShape && hasFewerCells
+		}
+
+		switch {
+		case r.equalsTotal, equalsSum && (hasTotalName || looksDifferent), equalsRowCount && hasNewShape:
+			r.equalsTotal = true
+			groupUnits = 0
+			groupRows = 0
+		case !hasTotalName:
+			groupUnits += units
+			if units != 0 {
+				groupRows++
+			}
+			totalUnits += units
+			productRows++
+			seenShapes |= shape
+			if fewestCells == 0 || r.filledCells < fewestCells {
+				fewestCells = r.filledCells
+			}
+		}
+	}
+}
+
+// shapeBit returns a single bit that identifies the shape of a name, which is the combination of character classes that
+// the name contains. A set of shapes therefore fits into one uint64.
+func shapeBit(name string) uint64 {
+	isBeyondLatin1 := func(r rune) bool { return r > unicode.MaxLatin1 }
+	classes := []func(rune) bool{unicode.IsDigit, unicode.IsLower, unicode.IsUpper, unicode.IsSpace, isBeyondLatin1}
+	shape := 0
+	for i, isInClass := range classes {
+		if strings.ContainsFunc(name, isInClass) {
+			shape |= 1 << i
+		}
+	}
+	return 1 << shape
+}
+
+// markTotalLocations sets equalsTotal in the rows of a location that, for each of its SKUs, has as many units as all
+// other locations together. At least one of those SKUs must have units, and two or more other rows.
+func markTotalLocations(rows []*Row) {
+	unitsBySKU := make(map[string]int64)
+	rowsBySKU := make(map[string]int)
+	for _, r := range rows {
+		unitsBySKU[r.SKU] += *r.Units
+		rowsBySKU[r.SKU]++
+	}
+	isCandidate := make(map[string]bool)
+	isRuledOut := make(map[string]bool)
+	for _, r := range rows {
+		if rowsBySKU[r.SKU] > 2 && *r.Units > 0 {
+			isCandidate[r.location] = true
+		}
+		if unitsElsewhere := unitsBySKU[r.SKU] - *r.Units; *r.Units != unitsElsewhere {
+			isRuledOut[r.location] = true
+		}
+	}
+	for _, r := range rows {
+		r.equalsTotal = isCandidate[r.location] && !isRuledOut[r.location]
+	}
+}
