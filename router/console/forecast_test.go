@@ -8,8 +8,8 @@ import (
 	"stockade/router/api"
 )
 
-// evening sells a SKU to buyers who come by chance, with a delivery and a correction, until it is gone. settled is the second of the last of these.
-func evening(r *rand.Rand) (seconds []api.Second, settled int) {
+// simulateSale sells a SKU to buyers who come by chance, with a delivery and a correction, until it is gone. settled is the second of the last of these.
+func simulateSale(r *rand.Rand) (seconds []api.Second, correctionAt int) {
 	rate := 0.2 * math.Pow(500, r.Float64()) // up to 100 units a second
 	units := int64(rate * (300 + 900*r.Float64()))
 	s := api.Sums{OnHand: 3 * units, Available: 3 * units}
@@ -29,21 +29,21 @@ func evening(r *rand.Rand) (seconds []api.Second, settled int) {
 // until the last ten units.
 func TestForecast(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	var right, all, rightThen int
+	var accurate, all, accurateAtCorrection int
 	for range 300 {
-		seconds, settled := evening(r)
-		for now := settled; now < len(seconds) && seconds[now].Stock.Available > 10; now += 10 {
-			left, ok := untilSoldOut(seconds[max(0, now-299) : now+1])
+		seconds, correctionAt := simulateSale(r)
+		for now := correctionAt; now < len(seconds) && seconds[now].Stock.Available > 10; now += 10 {
+			left, ok := forecastTimeToSellOut(seconds[max(0, now-299) : now+1])
 			truth := float64(len(seconds) - 1 - now)
 			if all++; ok && math.Abs(left.Seconds()-truth) <= truth/3 {
-				if right++; now == settled {
-					rightThen++
+				if accurate++; now == correctionAt {
+					accurateAtCorrection++
 				}
 			}
 		}
 	}
-	t.Logf("%d of %d guesses are right, and %d of 300 in the second of a correction", right, all, rightThen)
-	if 10*right < 9*all || rightThen < 270 {
+	t.Logf("%d of %d guesses are right, and %d of 300 in the second of a correction", accurate, all, accurateAtCorrection)
+	if 10*accurate < 9*all || accurateAtCorrection < 270 {
 		t.Fail()
 	}
 }

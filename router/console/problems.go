@@ -7,11 +7,11 @@ import (
 	"stockade/router/diagnose"
 )
 
-// failing is over how many seconds failed requests are added up.
-const failing = 5
+// failureWindowSeconds is over how many seconds failed requests are added up.
+const failureWindowSeconds = 5
 
-// problems says what is the matter, the worst first: what the cluster says of itself, and what only samples show.
-func problems(m *api.Moment) []api.Trouble {
+// findProblems says what is the matter, the worst first: what the cluster says of itself, and what only samples show.
+func findProblems(m *api.Moment) []api.Trouble {
 	all := []api.Trouble{}
 	for i := range m.Busy {
 		all = append(all, stockProblems(&m.Busy[i])...)
@@ -29,14 +29,14 @@ func stockProblems(s *api.BusySKU) (all []api.Trouble) {
 	if s.Oversold > 0 {
 		all = append(all, api.Trouble{
 			Severe: true, Command: audit, Runbook: "StockadeInvariantViolated",
-			What: fmt.Sprintf("SKU %s may be oversold: its stock levels exceed the stock received by %s.", s.SKU, count(s.Oversold, "unit")),
+			What: fmt.Sprintf("SKU %s may be oversold: its stock levels exceed the stock received by %s.", s.SKU, formatCount(s.Oversold, "unit")),
 			Do:   "This is a bug in Stockade. Pause the SKU and save the output of the stock reconciliation.",
 		})
 	}
 	if s.Stranded > 0 {
 		all = append(all, api.Trouble{
 			Command: audit, Runbook: "StockadeStockStranded",
-			What: fmt.Sprintf("SKU %s has %s stranded in a transfer between shards for more than %.0f s.", s.SKU, count(s.Stranded, "unit"), strandedAfter.Seconds()),
+			What: fmt.Sprintf("SKU %s has %s stranded in a transfer between shards for more than %.0f s.", s.SKU, formatCount(s.Stranded, "unit"), strandedAfter.Seconds()),
 			Do:   "Stranded stock is not lost. It can be sold again once the receiving shard has a leader.",
 		})
 	}
@@ -45,7 +45,7 @@ func stockProblems(s *api.BusySKU) (all []api.Trouble) {
 
 func requestProblems(seconds []api.Second) []api.Trouble {
 	var failed, all uint64
-	for i := max(0, len(seconds)-failing); i < len(seconds); i++ {
+	for i := max(0, len(seconds)-failureWindowSeconds); i < len(seconds); i++ {
 		r := &seconds[i]
 		failed += r.Failed
 		all += r.Reserved + r.SoldOut + r.Refused + r.Failed
@@ -55,7 +55,7 @@ func requestProblems(seconds []api.Second) []api.Trouble {
 	}
 	return []api.Trouble{{
 		Command: "stockade doctor", Runbook: "StockadeErrorsNow",
-		What: fmt.Sprintf("%d of %s failed or timed out in the last %d s.", failed, count(int64(all), "reservation request"), failing),
+		What: fmt.Sprintf("%d of %s failed or timed out in the last %d s.", failed, formatCount(int64(all), "reservation request"), failureWindowSeconds),
 		Do:   "Clients can safely retry with the same idempotency key.",
 	}}
 }

@@ -14,8 +14,8 @@ import (
 const (
 	// History is how long samples are kept.
 	History = 5 * time.Minute
-	// watchedFor is how long after a request for samples a console counts as open.
-	watchedFor = 30 * time.Second
+	// watchTimeout is how long after a request for samples a console counts as open.
+	watchTimeout = 30 * time.Second
 )
 
 // Source is where the figures of a process come from.
@@ -38,9 +38,9 @@ type Recorder struct {
 }
 
 // Since returns the samples after a second as JSON, for the Watch of any process. It makes the recorder take full
-// samples for the next watchedFor.
+// samples for the next watchTimeout.
 func (r *Recorder) Since(after int64) []byte {
-	if r.watched() {
+	if r.isWatched() {
 		r.markWatched()
 	} else {
 		r.startWatching()
@@ -56,8 +56,8 @@ func (r *Recorder) Since(after int64) []byte {
 	return text
 }
 
-// watched reports whether a console is open anywhere in the cluster.
-func (r *Recorder) watched() bool {
+// isWatched reports whether a console is open anywhere in the cluster.
+func (r *Recorder) isWatched() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return time.Now().Before(r.watchedUntil)
@@ -66,7 +66,7 @@ func (r *Recorder) watched() bool {
 func (r *Recorder) markWatched() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.watchedUntil = time.Now().Add(watchedFor)
+	r.watchedUntil = time.Now().Add(watchTimeout)
 }
 
 // startWatching switches to full samples. It also completes the last sample, so that the first response to a console
@@ -88,7 +88,7 @@ func (r *Recorder) startWatching() {
 
 // Run records until stop is closed. It needs no processor time to speak of unless something sells.
 func (r *Recorder) Run(s Source, stop <-chan struct{}) {
-	last := reading{requests: s.Requests(), durations: s.Durations()}
+	last := counterSnapshot{requests: s.Requests(), durations: s.Durations()}
 	if s.Busy != nil {
 		r.sampling.Lock()
 		r.skus = &skuSampler{source: &s}
@@ -99,7 +99,7 @@ func (r *Recorder) Run(s Source, stop <-chan struct{}) {
 	for {
 		select {
 		case now := <-timer.C:
-			r.record(last.next(&s, now), now)
+			r.record(last.nextSample(&s, now), now)
 		case <-stop:
 			return
 		}
@@ -120,13 +120,13 @@ func (r *Recorder) record(sample Sample, now time.Time) {
 	r.sampling.Lock()
 	defer r.sampling.Unlock()
 	if r.skus != nil {
-		sample.SKUs, sample.Partial = r.skus.sample(now, r.watched())
+		sample.SKUs, sample.Partial = r.skus.sample(now, r.isWatched())
 	}
-	r.keep(sample)
+	r.appendSample(sample)
 }
 
-// keep adds a sample, and forgets those that are too old.
-func (r *Recorder) keep(s Sample) {
+// appendSample adds a sample, and forgets those that are too old.
+func (r *Recorder) appendSample(s Sample) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.samples = append(r.samples, s)
@@ -135,19 +135,19 @@ func (r *Recorder) keep(s Sample) {
 	}
 }
 
-// reading is the state of the counters at the last sample.
-type reading struct {
+// counterSnapshot is the state of the counters at the last sample.
+type counterSnapshot struct {
 	requests  Outcomes
 	durations Durations
 }
 
-// next makes the sample of the second that has just ended.
-func (l *reading) next(s *Source, now time.Time) Sample {
+// nextSample makes the sample of the second that has just ended.
+func (c *counterSnapshot) nextSample(s *Source, now time.Time) Sample {
 	requests, durations := s.Requests(), s.Durations()
-	sample := Sample{At: now.Round(time.Second).Unix(), Durations: durations.since(l.durations), Requests: Outcomes{
-		Reserved: requests.Reserved - l.requests.Reserved, SoldOut: requests.SoldOut - l.requests.SoldOut,
-		Refused: requests.Refused - l.requests.Refused, Failed: requests.Failed - l.requests.Failed,
+	sample := Sample{At: now.Round(time.Second).Unix(), Durations: durations.since(c.durations), Requests: Outcomes{
+		Reserved: requests.Reserved - c.requests.Reserved, SoldOut: requests.SoldOut - c.requests.SoldOut,
+		Refused: requests.Refused - c.requests.Refused, Failed: requests.Failed - c.requests.Failed,
 	}}
-	l.requests, l.durations = requests, durations
+	c.requests, c.durations = requests, durations
 	return sample
 }

@@ -41,7 +41,7 @@ func startSellingNode(t *testing.T, skus int) *sellingNode {
 		return map[shardrpc.NodeID]shardrpc.Node{"a": fakeNode{Recorder: recorder}}
 	}}}
 	start := time.Now()
-	source := new(counters).source()
+	source := new(fakeCounters).source()
 	source.Busy = func() []allocator.SKU {
 		node.ranked.Add(int64(skus))
 		time.Sleep(time.Duration(skus) * rankingTimePerSKU)

@@ -33,12 +33,12 @@ type Outcomes struct {
 type Durations map[int64]uint64
 
 // Quantile is how long the given part of the answers took at most, in microseconds; 0 without any.
-func (d Durations) Quantile(part float64) int64 {
+func (d Durations) Quantile(q float64) int64 {
 	var all uint64
 	for _, n := range d {
 		all += n
 	}
-	rank := uint64(part * float64(all))
+	rank := uint64(q * float64(all))
 	for _, upTo := range slices.Sorted(maps.Keys(d)) {
 		if n := d[upTo]; rank >= n {
 			rank -= n
@@ -67,8 +67,8 @@ func (d Durations) since(before Durations) Durations {
 	return now
 }
 
-// busySKU sums the stock of a SKU up.
-func busySKU(s *router.Stock) api.BusySKU {
+// summarizeStock sums the stock of a SKU up.
+func summarizeStock(s *router.Stock) api.BusySKU {
 	b := api.BusySKU{SKU: string(s.Anchor.SKU), Sums: s.Sums()}
 	b.Oversold = b.OnHand + int64(s.Anchor.Short)
 	for i := range s.Cut {
@@ -80,28 +80,28 @@ func busySKU(s *router.Stock) api.BusySKU {
 	return b
 }
 
-// message is one that carries units between two shards.
-type message struct {
+// transferID is one that carries units between two shards.
+type transferID struct {
 	from, to allocator.ShardID
 	seq      uint64
 }
 
-// underWay lists the messages that have not arrived, with their units.
-func underWay(s *router.Stock) map[message]int64 {
-	found := make(map[message]int64)
+// transfersInTransit lists the messages that have not arrived, with their units.
+func transfersInTransit(s *router.Stock) map[transferID]int64 {
+	found := make(map[transferID]int64)
 	for i := range s.Cut {
 		from := &s.Cut[i]
 		for _, m := range from.Outbox {
 			if to := s.Of(m.To); to != nil && m.Seq > to.Vector.Received[from.Shard] {
-				found[message{from.Shard, m.To, m.Seq}] = int64(m.Quantity)
+				found[transferID{from.Shard, m.To, m.Seq}] = int64(m.Quantity)
 			}
 		}
 	}
 	return found
 }
 
-// byRate puts the SKUs that sell most first. Those that sell about as fast, within a power of two, are in the order of
+// compareByRate puts the SKUs that sell most first. Those that sell about as fast, within a power of two, are in the order of
 // their names: so a list does not jump.
-func byRate(a, b api.BusySKU) int {
+func compareByRate(a, b api.BusySKU) int {
 	return cmp.Or(cmp.Compare(math.Ilogb(b.Rate), math.Ilogb(a.Rate)), cmp.Compare(a.SKU, b.SKU))
 }

@@ -18,8 +18,8 @@ const (
 	// rankingPausePerSKU limits the cost of ranking the SKUs, which grows with the catalogue. While no console is open,
 	// each ranking is followed by a pause of this length for each ranked SKU, up to History.
 	rankingPausePerSKU = 500 * time.Microsecond
-	// lookTime bounds the stock reads of one sample.
-	lookTime = 500 * time.Millisecond
+	// stockReadTimeout bounds the stock reads of one sample.
+	stockReadTimeout = 500 * time.Millisecond
 	// strandedAfter is how long units may be in transit between shards. A transfer takes milliseconds, and up to two
 	// seconds when a leader is killed.
 	strandedAfter = 3 * time.Second
@@ -29,9 +29,9 @@ const (
 type skuSampler struct {
 	source *Source
 
-	busiest     []allocator.SKU       // The first maxSKUs of the last ranking.
-	nextRanking time.Time             // The end of the pause after the last ranking.
-	moving      map[message]time.Time // When each transfer in transit was first seen.
+	busiest        []allocator.SKU          // The first maxSKUs of the last ranking.
+	nextRanking    time.Time                // The end of the pause after the last ranking.
+	inTransitSince map[transferID]time.Time // When each transfer in transit was first seen.
 }
 
 // sample returns the stock levels of the busiest SKUs. The result is partial if it may lack SKUs only because no
@@ -57,28 +57,28 @@ func (s *skuSampler) rank(now time.Time) {
 
 // read reads the SKUs from all shards, and detects stranded transfers.
 func (s *skuSampler) read(names []allocator.SKU, now time.Time) (all []api.BusySKU) {
-	ctx, cancel := context.WithTimeout(context.Background(), lookTime)
+	ctx, cancel := context.WithTimeout(context.Background(), stockReadTimeout)
 	defer cancel()
-	before := s.moving
-	s.moving = make(map[message]time.Time)
+	before := s.inTransitSince
+	s.inTransitSince = make(map[transferID]time.Time)
 	for _, name := range names {
 		stock, err := s.source.Stock(ctx, string(name), false)
 		if err != nil {
 			continue // A shard has no leader at the moment. The next sample tries again.
 		}
-		sku := busySKU(&stock)
-		for m, units := range underWay(&stock) {
+		sku := summarizeStock(&stock)
+		for m, units := range transfersInTransit(&stock) {
 			since, known := before[m]
 			if !known {
 				since = now
 			}
-			s.moving[m] = since
+			s.inTransitSince[m] = since
 			if now.Sub(since) >= strandedAfter {
 				sku.Stranded += units
 			}
 		}
 		all = append(all, sku)
 	}
-	slices.SortFunc(all, byRate)
+	slices.SortFunc(all, compareByRate)
 	return all
 }

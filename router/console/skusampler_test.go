@@ -11,7 +11,7 @@ import (
 func TestStallDoesNotSuspendRanking(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		rankings := 0
-		source := new(counters).source()
+		source := new(fakeCounters).source()
 		source.Busy = func() []allocator.SKU {
 			rankings++
 			time.Sleep(300 * time.Millisecond)

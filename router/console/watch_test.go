@@ -16,24 +16,24 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// counters are a process's, and its clients.
-type counters struct {
+// fakeCounters are a process's, and its clients.
+type fakeCounters struct {
 	mu        sync.Mutex
 	requests  Outcomes
 	durations Durations
 }
 
 // sell counts ten reservations, and refusals.
-func (c *counters) sell(refused int) {
+func (c *fakeCounters) sell(soldOut int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.requests.Reserved += 10
-	c.requests.SoldOut += uint64(refused)
+	c.requests.SoldOut += uint64(soldOut)
 	c.durations[1000] += 9
 	c.durations[8000]++
 }
 
-func (c *counters) source(busy ...allocator.SKU) Source {
+func (c *fakeCounters) source(busy ...allocator.SKU) Source {
 	return Source{
 		Requests: func() Outcomes {
 			c.mu.Lock()
@@ -59,10 +59,10 @@ type fakeNode struct {
 func (n fakeNode) Samples(_ context.Context, after int64) ([]byte, error) { return n.Since(after), nil }
 
 // fakeRouter knows no node.
-type fakeRouter struct{ asked int }
+type fakeRouter struct{ clusterCalls int }
 
 func (r *fakeRouter) Cluster(context.Context) (v api.Cluster, _ error) {
-	r.asked++
+	r.clusterCalls++
 	return v, nil
 }
 func (*fakeRouter) Operations(*api.Cluster) (o api.Operations) { return o }
@@ -90,7 +90,7 @@ func TestWatch(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		stop := make(chan struct{})
 		defer close(stop)
-		var sells [2]counters
+		var sells [2]fakeCounters
 		nodes := make(map[shardrpc.NodeID]shardrpc.Node)
 		for i := range sells {
 			r := new(Recorder)
@@ -121,15 +121,15 @@ func TestWatch(t *testing.T) {
 		if b := m.Busy[0]; b.Rate != 0 || b.OnHand != 10 || b.Oversold != 0 || b.Stranded != 2 {
 			t.Errorf("what sells: %+v", b)
 		}
-		asked := r.asked
+		asked := r.clusterCalls
 		for range 2 {
 			also := Last{At: last.At, SKU: last.SKU}
 			go func() { _, _ = w.Next(t.Context(), r, "", &also) }()
 		}
 		m, _ = w.Next(t.Context(), r, "", last)
 		synctest.Wait()
-		if len(m.Seconds) != overlap+1 || r.asked != asked+1 {
-			t.Errorf("the next second: %d seconds, asked %d times", len(m.Seconds), r.asked-asked)
+		if len(m.Seconds) != resendSeconds+1 || r.clusterCalls != asked+1 {
+			t.Errorf("the next second: %d seconds, asked %d times", len(m.Seconds), r.clusterCalls-asked)
 		}
 		time.Sleep(History + 10*time.Second)
 		if m, _ = w.Next(t.Context(), r, "", new(Last)); len(m.Seconds) > int(History/time.Second) {
@@ -142,7 +142,7 @@ func TestWatch(t *testing.T) {
 func TestProblems(t *testing.T) {
 	leader := "a"
 	nodes := []api.Node{{ID: "a", Alive: true}, {ID: "b"}}
-	led, gone := api.Shard{Leader: &leader}, api.Shard{}
+	led, leaderless := api.Shard{Leader: &leader}, api.Shard{}
 	failed := []api.Second{{Reserved: 9, Failed: 1}}
 	for name, c := range map[string]struct {
 		m    api.Moment
@@ -150,10 +150,10 @@ func TestProblems(t *testing.T) {
 	}{
 		"none":                     {api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led}, Nodes: nodes[:1]}}, nil},
 		"requests":                 {api.Moment{Seconds: failed}, []bool{false}},
-		"requests, for one reason": {api.Moment{Seconds: failed, Cluster: api.Cluster{Shards: []api.Shard{gone}, Nodes: nodes}}, []bool{true}},
+		"requests, for one reason": {api.Moment{Seconds: failed, Cluster: api.Cluster{Shards: []api.Shard{leaderless}, Nodes: nodes}}, []bool{true}},
 		"wrong sums":               {api.Moment{Busy: []api.BusySKU{{SKU: "a", Stranded: 1, Oversold: 1}}, Cluster: api.Cluster{Nodes: nodes}}, []bool{true, false, false}},
 	} {
-		got := problems(&c.m)
+		got := findProblems(&c.m)
 		for i, p := range got {
 			if p.What == "" || p.Do == "" || p.Command == "" || i < len(c.want) && p.Severe != c.want[i] {
 				t.Errorf("%s: problem %d is %+v", name, i, p)
@@ -165,22 +165,22 @@ func TestProblems(t *testing.T) {
 	}
 }
 
-// TestPace has the first order of a day, for three units: that is no flood.
-func TestPace(t *testing.T) {
+// TestDemandRate has the first order of a day, for three units: that is no flood.
+func TestDemandRate(t *testing.T) {
 	first := api.BusySKU{SKU: "hat", Rate: 31, Asked: 3}
-	seconds := []second{{}, {skus: []api.BusySKU{first}}, {skus: []api.BusySKU{{SKU: "hat", Rate: 1, Asked: 3}}}}
-	if got := busy(seconds)[0].Rate; got != .3 {
+	seconds := []clusterSecond{{}, {skus: []api.BusySKU{first}}, {skus: []api.BusySKU{{SKU: "hat", Rate: 1, Asked: 3}}}}
+	if got := listBusySKUs(seconds)[0].Rate; got != .3 {
 		t.Errorf("%v units a second", got)
 	}
 	seconds[2].skus[0].Asked = 103 // and then comes one, and another leader
-	seconds = append(seconds, second{skus: []api.BusySKU{{SKU: "hat", Asked: 7}}})
-	if got := busy(seconds)[0].Rate; got != 10.3 {
+	seconds = append(seconds, clusterSecond{skus: []api.BusySKU{{SKU: "hat", Asked: 7}}})
+	if got := listBusySKUs(seconds)[0].Rate; got != 10.3 {
 		t.Errorf("%v units a second", got)
 	}
 }
 
-// TestState covers what is said of a SKU's sale.
-func TestState(t *testing.T) {
+// TestDescribeSaleState covers what is said of a SKU's sale.
+func TestDescribeSaleState(t *testing.T) {
 	now := time.UnixMilli(1_000_000_000)
 	at := func(d time.Duration) api.Time { return api.TimeOf(now.Add(d)) }
 	// sale is one of a hundred units, of which so many were left in each second.
@@ -206,16 +206,16 @@ func TestState(t *testing.T) {
 		"Sold out. 3 reserved units may be released":           {api.SKU{Sums: api.Sums{OnHand: 100, Reserved: 3}}, sale(98, 60, 0)}, // it began five minutes ago
 		"Sold out": {api.SKU{Sums: api.Sums{OnHand: 100, Committed: 100}}, sale(50, 0)},
 	} {
-		if got := state(&api.Moment{SKU: &c.sku, Seconds: c.seconds}, now); got != want {
+		if got := describeSaleState(&api.Moment{SKU: &c.sku, Seconds: c.seconds}, now); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
 }
 
-// TestUncounted tells calm from an outage.
-func TestUncounted(t *testing.T) {
+// TestExplainMissingData tells calm from an outage.
+func TestExplainMissingData(t *testing.T) {
 	leader := "a"
-	led, gone := api.Shard{Leader: &leader}, api.Shard{Shard: 1}
+	led, leaderless := api.Shard{Leader: &leader}, api.Shard{Shard: 1}
 	failed := []api.Second{{Failed: 3}}
 	late := &router.Unavailable{}
 	for _, c := range []struct {
@@ -226,14 +226,14 @@ func TestUncounted(t *testing.T) {
 		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led}}}, nil, ""},
 		{api.Moment{SKU: new(api.SKU), Seconds: failed}, nil, ""},
 		{api.Moment{Name: "none"}, &router.Refusal{}, ""},
-		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led, gone}}}, nil, "shard 1 has no leader"},
-		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led, gone, gone}}}, late, "2 of 3 shards have no leader"},
-		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{gone, gone}}}, late, "no shard has a leader"},
+		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led, leaderless}}}, nil, "shard 1 has no leader"},
+		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led, leaderless, leaderless}}}, late, "2 of 3 shards have no leader"},
+		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{leaderless, leaderless}}}, late, "no shard has a leader"},
 		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led, {Shard: 1, Idle: true}}}}, late, "the shards did not respond in time"},
 		{api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led}}}, late, "the shards did not respond in time"},
 		{api.Moment{Seconds: failed}, nil, "reservation requests are failing"},
 	} {
-		if got := uncounted(&c.m, c.err); got != c.want {
+		if got := explainMissingData(&c.m, c.err); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}
@@ -248,7 +248,7 @@ func TestHealthSummary(t *testing.T) {
 			Nodes: []api.Node{up, up, up, up, down}, Shards: []api.Shard{{}, {}}, FailureTolerance: 1,
 		},
 	} {
-		if got := health(&api.Moment{Cluster: cluster}); got.What+" "+got.Do != want {
+		if got := summarizeHealth(&api.Moment{Cluster: cluster}); got.What+" "+got.Do != want {
 			t.Errorf("got %q %q, want %q", got.What, got.Do, want)
 		}
 	}

@@ -8,11 +8,11 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// erase takes a buyer out of all notes.
-func (s *Store) erase(buyer string) error {
+// eraseBuyer takes a buyer out of all notes.
+func (s *Store) eraseBuyer(buyer string) error {
 	quoted, _ := json.Marshal(buyer) // a text can always be written
 	return s.update(func(tx *bbolt.Tx) error {
-		for _, hour := range hours(tx, []byte{inNotes}, 0, math.MaxUint32) {
+		for _, hour := range listHourBuckets(tx, []byte{kindAuditRecords}, 0, math.MaxUint32) {
 			b := tx.Bucket(hour)
 			changed := make(map[string][]byte) // a bucket must not change while it is read
 			err := b.ForEach(func(k, v []byte) error {
@@ -21,7 +21,7 @@ func (s *Store) erase(buyer string) error {
 				}
 				var n Note
 				err := json.Unmarshal(v, &n)
-				if err == nil && n.erase(buyer, quoted) {
+				if err == nil && n.eraseBuyer(buyer, quoted) {
 					changed[string(k)], err = json.Marshal(n)
 				}
 				return err
@@ -39,8 +39,8 @@ func (s *Store) erase(buyer string) error {
 	})
 }
 
-// erase takes a buyer out of a note, and reports whether he was there.
-func (n *Note) erase(buyer string, quoted []byte) (changed bool) {
+// eraseBuyer takes a buyer out of a note, and reports whether he was there.
+func (n *Note) eraseBuyer(buyer string, quoted []byte) (changed bool) {
 	if n.Target["buyer"] == buyer {
 		delete(n.Target, "buyer")
 		changed = true

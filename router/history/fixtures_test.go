@@ -9,7 +9,7 @@ import (
 // TestDocumentFixtures checks that nodes of other releases understand the JSON documents of this package.
 func TestDocumentFixtures(t *testing.T) {
 	formattest.Documents[struct {
-		Request  question
-		Response found
+		Request  request
+		Response response
 	}](t, "documents")
 }

@@ -63,8 +63,8 @@ func TestStore(t *testing.T) {
 		later time.Duration
 		want  map[string][]Row
 	}{
-		{secondsFor + 2*time.Hour, map[string][]Row{"0": {{At: at, Held: 8, Sold: 1, Answers: map[string]int64{"ok": 2}, Stock: &Stock{Held: 3, Sold: 1}}}}},
-		{minutesFor + 2*time.Hour, map[string][]Row{}},
+		{secondRowsRetention + 2*time.Hour, map[string][]Row{"0": {{At: at, Held: 8, Sold: 1, Answers: map[string]int64{"ok": 2}, Stock: &Stock{Held: 3, Sold: 1}}}}},
+		{historyRetention + 2*time.Hour, map[string][]Row{}},
 	} {
 		if err := s.Tidy(time.Unix(at, 0).Add(c.later)); err != nil {
 			t.Fatal(err)
@@ -75,13 +75,13 @@ func TestStore(t *testing.T) {
 	}
 }
 
-// TestDamaged has files that are no store, or have lost a part in the middle or at the end: the history begins anew, at
+// TestCorruptFileIsReplaced has files that are no store, or have lost a part in the middle or at the end: the history begins anew, at
 // the latest when something comes to the damage.
-func TestDamaged(t *testing.T) {
+func TestCorruptFileIsReplaced(t *testing.T) {
 	dir := t.TempDir()
 	name := filepath.Join(dir, fileName)
 	s := openStore(t, dir)
-	if err := s.Keep(manySKUs(2000), nil); err != nil {
+	if err := s.Keep(batchWithSKUs(2000), nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Close(); err != nil {
@@ -99,7 +99,7 @@ func TestDamaged(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := openStore(t, dir)
-		all := manySKUs(2000)
+		all := batchWithSKUs(2000)
 		_ = s.Keep(all, nil) // it may find the damage
 		if err := s.Keep(all, nil); err != nil {
 			t.Error(err)
@@ -115,8 +115,8 @@ func TestDamaged(t *testing.T) {
 	}
 }
 
-// manySKUs is a memo with a row of each.
-func manySKUs(n int) *Memo {
+// batchWithSKUs is a memo with a row of each.
+func batchWithSKUs(n int) *Memo {
 	m := &Memo{Notes: []Note{{ID: "x"}}}
 	for i := range n {
 		m.Rows = append(m.Rows, Series{Key{fmt.Sprintf("sku-%x", sha256.Sum256([]byte{byte(i), byte(i >> 8)})), "n1"}, []Row{{At: 1, Held: 1}}})
@@ -124,27 +124,27 @@ func manySKUs(n int) *Memo {
 	return m
 }
 
-// strict is a node that takes no long questions.
-type strict struct {
+// sizeLimitedNode is a node that takes no long questions.
+type sizeLimitedNode struct {
 	shardrpc.Node
 	*Store
 }
 
-func (s strict) History(ctx context.Context, question []byte) ([]byte, error) {
-	if len(question) > shardrpc.MaxHistory {
+func (s sizeLimitedNode) History(ctx context.Context, encoded []byte) ([]byte, error) {
+	if len(encoded) > shardrpc.MaxHistory {
 		return nil, errors.New("too long")
 	}
-	return s.Answer(ctx, question)
+	return s.Answer(ctx, encoded)
 }
 
-// TestTell has a router tell of more SKUs than fit into a question.
-func TestTell(t *testing.T) {
+// TestLargeBatchIsSentInParts has a router tell of more SKUs than fit into a question.
+func TestLargeBatchIsSentInParts(t *testing.T) {
 	s := openStore(t, t.TempDir())
 	defer s.Close()
-	nodes := map[shardrpc.NodeID]shardrpc.Node{"n1": strict{Store: s}}
-	m := manySKUs(5000)
+	nodes := map[shardrpc.NodeID]shardrpc.Node{"n1": sizeLimitedNode{Store: s}}
+	m := batchWithSKUs(5000)
 	r := NewRecorder(Config{Self: "n1", Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes }})
-	r.tell(m)
+	r.sendBatch(m)
 	for _, one := range m.Rows {
 		if rows, _ := r.Rows(t.Context(), Span{SKU: one.SKU, To: 2}); len(rows["n1"]) != 1 {
 			t.Fatalf("of %s there is %v", one.SKU, rows)
@@ -155,10 +155,10 @@ func TestTell(t *testing.T) {
 	}
 }
 
-// TestOf has two nodes that know of the same sale. One was away for the second half, and nobody looked at the stock at first.
-func TestOf(t *testing.T) {
+// TestBuildTimeline has two nodes that know of the same sale. One was away for the second half, and nobody looked at the stock at first.
+func TestBuildTimeline(t *testing.T) {
 	answers := map[string]int64{"ok": 2, "insufficient-stock": 9}
-	all := merge([]map[string][]Row{
+	all := mergeCopies([]map[string][]Row{
 		{"0": {{At: 1, Held: 4}, {At: 2, Held: 1}}, "n1": {{At: 1, Answers: answers}}},
 		{"0": {{At: 1, Held: 4}, {At: 2, Held: 6, Sold: 3, Freed: 1, Stock: &Stock{OnHand: 20, Held: 7, Sold: 10}}, {At: 3, Held: 3}}, "n1": {{At: 1, Answers: answers}}},
 	})
@@ -177,10 +177,10 @@ func TestOf(t *testing.T) {
 	}
 }
 
-// TestOfThePast: what was delivered and sold later, in a shard of which a time has no row, is not in it.
-func TestOfThePast(t *testing.T) {
+// TestTimelineExcludesLaterChanges: what was delivered and sold later, in a shard of which a time has no row, is not in it.
+func TestTimelineExcludesLaterChanges(t *testing.T) {
 	now := api.SKU{Sums: api.Sums{OnHand: 120}, Buckets: []api.Bucket{{Shard: 0, Committed: 1}, {Shard: 1, Committed: 68}}}
-	then := rewound(now, map[string][]Row{"0": {{At: 60, Came: 100}}, "1": {{At: 60, Held: 68, Sold: 68}}})
+	then := rewindSKU(now, map[string][]Row{"0": {{At: 60, Came: 100}}, "1": {{At: 60, Held: 68, Sold: 68}}})
 	if got := Of(map[string][]Row{"0": {{At: 1, Held: 1, Sold: 1}}}, &then); got[0].OnHand != 20 || got[0].Available != 19 {
 		t.Errorf("%+v", got)
 	}
@@ -200,11 +200,11 @@ func TestEraseBuyer(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := NewRecorder(Config{Nodes: func() map[shardrpc.NodeID]shardrpc.Node {
-		return map[shardrpc.NodeID]shardrpc.Node{"n": strict{Store: s}}
+		return map[shardrpc.NodeID]shardrpc.Node{"n": sizeLimitedNode{Store: s}}
 	}})
 	r.Note(Note{ID: "4", At: at, Op: "reset_buyer", Target: map[string]string{"buyer": "ann"}}) // nobody has heard of it yet
-	if silent := r.Erase(t.Context(), "ann"); len(silent) > 0 {
-		t.Fatal(silent)
+	if unreachable := r.Erase(t.Context(), "ann"); len(unreachable) > 0 {
+		t.Fatal(unreachable)
 	}
 	notes, err := s.Notes(&Notes{Before: MarkAt(at + 1000), Most: 10})
 	text, _ := json.Marshal(notes)

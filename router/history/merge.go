@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// merge combines the rows that several nodes have of one SKU, by source. The rows of each node must be sorted by time.
-func merge(nodes []map[string][]Row) map[string][]Row {
+// mergeCopies combines the rows that several nodes have of one SKU, by source. The rows of each node must be sorted by time.
+func mergeCopies(nodes []map[string][]Row) map[string][]Row {
 	type sourceMinute struct {
 		source string
 		minute int64

@@ -24,7 +24,7 @@ func TestMerge(t *testing.T) {
 		},
 	} {
 		for _, nodes := range [][]map[string][]Row{{{"0": c.first}, {"0": c.second}}, {{"0": c.second}, {"0": c.first}}} {
-			if got := merge(nodes)["0"]; !reflect.DeepEqual(got, c.want) {
+			if got := mergeCopies(nodes)["0"]; !reflect.DeepEqual(got, c.want) {
 				t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 			}
 		}
@@ -43,7 +43,7 @@ func TestMergeAfterRollingRestart(t *testing.T) {
 		}
 		nodes = append(nodes, map[string][]Row{"0": rows})
 	}
-	if got := len(merge(nodes)["0"]); got != 60 {
+	if got := len(mergeCopies(nodes)["0"]); got != 60 {
 		t.Errorf("expected a row for each of the 60 seconds, got %d rows", got)
 	}
 }

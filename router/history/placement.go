@@ -11,9 +11,9 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// copies is the number of nodes that store the response counts of a process. It matches the default number of
+// responseCopies is the number of nodes that store the response counts of a process. It matches the default number of
 // replicas of a shard, which store the unit counts.
-const copies = 3
+const responseCopies = 3
 
 // placement names the nodes that store the response counts of one process.
 type placement struct {
@@ -36,7 +36,7 @@ type placement struct {
 // A node is always its own first target, so its response to a report includes the rows that it has just flushed.
 func placeRows(self string, nodes map[shardrpc.NodeID]shardrpc.Node, zones map[shardrpc.NodeID]string) placement {
 	ids := slices.Sorted(maps.Keys(nodes))
-	if len(ids) <= copies {
+	if len(ids) <= responseCopies {
 		return placement{source: self, targets: ids}
 	}
 	var connected, disconnected []shardrpc.NodeID
@@ -48,11 +48,11 @@ func placeRows(self string, nodes map[shardrpc.NodeID]shardrpc.Node, zones map[s
 		}
 	}
 	connected = distinctZonesFirst(connected, zones)
-	targets := slices.Concat(connected, disconnected)[:copies]
+	targets := slices.Concat(connected, disconnected)[:responseCopies]
 	return placement{
 		source:  self + "@" + fingerprint(targets),
 		targets: targets,
-		spares:  connected[min(copies, len(connected)):],
+		spares:  connected[min(responseCopies, len(connected)):],
 	}
 }
 

@@ -99,12 +99,12 @@ func (c *testCluster) processes() (all []*Recorder) {
 
 // sell makes each process count one reservation of each SKU, and send the counts.
 func (c *testCluster) sell() {
-	c.sellWith(func(r *Recorder) { r.tell(r.take()) })
+	c.sellWith(func(r *Recorder) { r.sendBatch(r.takeBatch()) })
 }
 
 // sellAsFormat5 is like sell, but sends the counts to all nodes, as the releases of formats 4 and 5 do.
 func (c *testCluster) sellAsFormat5() {
-	c.sellWith(func(r *Recorder) { send(r.take(), c.members(), slices.Collect(maps.Keys(c.nodes)), nil) })
+	c.sellWith(func(r *Recorder) { sendInParts(r.takeBatch(), c.members(), slices.Collect(maps.Keys(c.nodes)), nil) })
 }
 
 func (c *testCluster) sellWith(flush func(*Recorder)) {
@@ -112,7 +112,7 @@ func (c *testCluster) sellWith(flush func(*Recorder)) {
 	c.round++
 	for _, process := range c.processes() {
 		for sku := range testSKUs {
-			process.Answered(fmt.Sprint("sku-", sku), sold, at)
+			process.Answered(fmt.Sprint("sku-", sku), codeOK, at)
 		}
 		flush(process)
 		c.sold++
@@ -162,10 +162,10 @@ func (c *testCluster) expectCompleteReports(failed ...shardrpc.NodeID) {
 	span := Span{SKU: "sku-0", From: testMinute, To: testMinute + 60}
 	var first []Sale
 	for _, process := range c.processes() {
-		rows, silent := process.Rows(c.t.Context(), span)
-		if got := reservationsIn(rows); got != c.sold || !slices.Equal(silent, wantSilent) {
+		rows, unreachable := process.Rows(c.t.Context(), span)
+		if got := reservationsIn(rows); got != c.sold || !slices.Equal(unreachable, wantSilent) {
 			c.t.Fatalf("history at %s: expected %d reservations with %v silent, got %d with %v silent",
-				process.cfg.Self, c.sold, wantSilent, got, silent)
+				process.cfg.Self, c.sold, wantSilent, got, unreachable)
 		}
 		sales, _, _ := process.Sales(c.t.Context(), span, "", 100)
 		if first == nil {
@@ -292,18 +292,18 @@ func TestOtherNodesStandInForFailedNodes(t *testing.T) {
 	c.expectCopies(3)
 }
 
-func TestNotesAndTokenUsesReachAllNodes(t *testing.T) {
+func TestAuditRecordsAndTokenUsesReachAllNodes(t *testing.T) {
 	c := newTestCluster(t, 9)
 	c.sellWith(func(r *Recorder) {
 		if r.cfg.Self == testRouter {
 			r.Note(Note{ID: "pause"})
 			r.Used("checkout", Use{At: 1})
 		}
-		r.tell(r.take())
+		r.sendBatch(r.takeBatch())
 	})
 	for id, node := range c.nodes {
 		notes, notesErr := node.store.Notes(&Notes{Before: MarkAt(1), Most: 9})
-		uses, usesErr := node.store.uses()
+		uses, usesErr := node.store.readTokenUses()
 		if err := errors.Join(notesErr, usesErr); err != nil || len(notes) != 1 || len(uses) != 1 {
 			t.Errorf("expected one note and one token use on %s, got %v and %v (error %v)", id, notes, uses, err)
 		}

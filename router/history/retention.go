@@ -11,18 +11,18 @@ import (
 // Sales data and audit notes share one file. While the file is below its size limit, data expires only by age. When the
 // file is full, only the kind of data that exceeds its own part of the limit has to shrink.
 const (
-	// secondsFor is how long sales data has a row per second. minutesFor is how long sales data and notes are retained.
-	secondsFor = 24 * time.Hour
-	minutesFor = 60 * 24 * time.Hour
-	// maxSize limits the bytes in use in the file.
-	maxSize = 256 << 20
-	// The notes are guaranteed 1/notesShare of the limit. The rest is guaranteed to the sales data.
-	notesShare = 4
-	// The current hour keeps its seconds, even in a full file, while they take at most 1/currentHourShare of the limit.
-	currentHourShare = 4
-	// One transaction compacts or trims about 1/transactionShare of the limit, because it holds those pages in memory
+	// secondRowsRetention is how long sales data has a row per second. historyRetention is how long sales data and notes are retained.
+	secondRowsRetention = 24 * time.Hour
+	historyRetention    = 60 * 24 * time.Hour
+	// maxFileBytes limits the bytes in use in the file.
+	maxFileBytes = 256 << 20
+	// The notes are guaranteed 1/auditLogSizeDivisor of the limit. The rest is guaranteed to the sales data.
+	auditLogSizeDivisor = 4
+	// The current hour keeps its seconds, even in a full file, while they take at most 1/currentHourSizeDivisor of the limit.
+	currentHourSizeDivisor = 4
+	// One transaction compacts or trims about 1/transactionSizeDivisor of the limit, because it holds those pages in memory
 	// and the recorder counts nothing meanwhile.
-	transactionShare = 32
+	transactionSizeDivisor = 32
 )
 
 // cleanup is one transaction that shrinks an hour of the file.
@@ -47,22 +47,22 @@ func (s *Store) Tidy(now time.Time) error {
 
 // nextCleanup returns the most urgent cleanup, or nil if none is needed.
 func (s *Store) nextCleanup(tx *bbolt.Tx, now time.Time) cleanup {
-	seconds := oldestHour(tx, inSeconds)
-	minutes := oldestHour(tx, inMinutes)
-	notes := oldestHour(tx, inNotes)
-	step := s.most / transactionShare
+	seconds := oldestHour(tx, kindSecondRows)
+	minutes := oldestHour(tx, kindMinuteRows)
+	notes := oldestHour(tx, kindAuditRecords)
+	step := s.maxBytes / transactionSizeDivisor
 	switch {
-	case old(seconds, secondsFor, now):
+	case isOlderThan(seconds, secondRowsRetention, now):
 		return compactHour(seconds, step)
-	case old(minutes, minutesFor, now):
+	case isOlderThan(minutes, historyRetention, now):
 		return deleteHour(minutes)
-	case old(notes, minutesFor, now):
+	case isOlderThan(notes, historyRetention, now):
 		return deleteHour(notes)
-	case bytesInUse(tx) <= s.most:
+	case bytesInUse(tx) <= s.maxBytes:
 		return nil
-	case sizeOf(tx, inNotes) > s.most/notesShare:
-		return trimNotes(notes, step)
-	case old(seconds, 0, now), sizeOf(tx, inSeconds) > s.most/currentHourShare:
+	case bytesOfKind(tx, kindAuditRecords) > s.maxBytes/auditLogSizeDivisor:
+		return trimAuditRecords(notes, step)
+	case isOlderThan(seconds, 0, now), bytesOfKind(tx, kindSecondRows) > s.maxBytes/currentHourSizeDivisor:
 		return compactHour(seconds, step)
 	case minutes != nil:
 		return deleteHour(minutes)
@@ -79,12 +79,12 @@ func oldestHour(tx *bbolt.Tx, kind byte) []byte {
 	return bytes.Clone(name)
 }
 
-// old reports whether an hour ended so long ago.
-func old(name []byte, long time.Duration, now time.Time) bool {
-	return name != nil && hourOf(name).Add(time.Hour+long).Before(now)
+// isOlderThan reports whether an hour ended so long ago.
+func isOlderThan(name []byte, age time.Duration, now time.Time) bool {
+	return name != nil && hourStart(name).Add(time.Hour+age).Before(now)
 }
 
-func hourOf(name []byte) time.Time {
+func hourStart(name []byte) time.Time {
 	return time.Unix(int64(binary.BigEndian.Uint32(name[1:]))*3600, 0)
 }
 
@@ -94,10 +94,10 @@ func bytesInUse(tx *bbolt.Tx) int64 {
 	return tx.Size() - int64(stats.FreePageN+stats.PendingPageN)*int64(tx.DB().Info().PageSize)
 }
 
-// sizeOf returns the bytes that all hours of a kind take. It visits all their pages, so call it only for a full file.
-func sizeOf(tx *bbolt.Tx, kind byte) (size int64) {
+// bytesOfKind returns the bytes that all hours of a kind take. It visits all their pages, so call it only for a full file.
+func bytesOfKind(tx *bbolt.Tx, kind byte) (size int64) {
 	const lastHour = 1<<32 - 1
-	for _, hour := range hours(tx, []byte{kind}, 0, lastHour*3600) {
+	for _, hour := range listHourBuckets(tx, []byte{kind}, 0, lastHour*3600) {
 		stats := tx.Bucket(hour).Stats()
 		size += int64(stats.BranchAlloc + stats.LeafAlloc + stats.InlineBucketInuse)
 	}
@@ -108,8 +108,8 @@ func deleteHour(hour []byte) cleanup {
 	return func(tx *bbolt.Tx) error { return tx.DeleteBucket(hour) }
 }
 
-// trimNotes deletes the oldest notes of an hour, until it has deleted a number of bytes or all notes of the hour.
-func trimNotes(hour []byte, size int64) cleanup {
+// trimAuditRecords deletes the oldest notes of an hour, until it has deleted a number of bytes or all notes of the hour.
+func trimAuditRecords(hour []byte, size int64) cleanup {
 	return func(tx *bbolt.Tx) error {
 		notes := tx.Bucket(hour)
 		if notes == nil { // The file was corrupt, and has been replaced.
@@ -137,7 +137,7 @@ func compactHour(hour []byte, size int64) cleanup {
 		if seconds == nil { // The file was corrupt, and has been replaced.
 			return nil
 		}
-		minutes, err := tx.CreateBucketIfNotExists(append([]byte{inMinutes}, hour[1:]...))
+		minutes, err := tx.CreateBucketIfNotExists(append([]byte{kindMinuteRows}, hour[1:]...))
 		if err != nil {
 			return err
 		}

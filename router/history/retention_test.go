@@ -25,7 +25,7 @@ const (
 func openSmallStore(t *testing.T) *smallStore {
 	s := openStore(t, t.TempDir())
 	t.Cleanup(func() { _ = s.Close() })
-	s.most = 1 << 20
+	s.maxBytes = 1 << 20
 	s.db.Load().NoSync = true
 	return &smallStore{Store: s, t: t}
 }
@@ -77,8 +77,8 @@ func (s *smallStore) checkSize() {
 			return nil
 		})
 	})
-	if err != nil || int64(size) > s.most {
-		s.t.Errorf("the data takes %d bytes (error %v), want at most %d", size, err, s.most)
+	if err != nil || int64(size) > s.maxBytes {
+		s.t.Errorf("the data takes %d bytes (error %v), want at most %d", size, err, s.maxBytes)
 	}
 }
 
@@ -123,8 +123,8 @@ func TestLongSaleDeletesOnlyTheOldestSales(t *testing.T) {
 	s.checkSize()
 }
 
-// TestFloodOfNotesDeletesOnlyTheOldestNotes writes all notes in one hour.
-func TestFloodOfNotesDeletesOnlyTheOldestNotes(t *testing.T) {
+// TestFloodOfAuditRecordsDeletesOnlyTheOldestRecords writes all notes in one hour.
+func TestFloodOfAuditRecordsDeletesOnlyTheOldestRecords(t *testing.T) {
 	s := openSmallStore(t)
 	s.write(saleStart-week, 1, 0)
 	for second := range int64(30) {

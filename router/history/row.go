@@ -33,27 +33,27 @@ type Row struct {
 // Answers are numbers of answers by code. Rows share them, so they are never changed.
 type Answers map[string]int64
 
-// fewSales are the answers of nearly all rows of a catalogue, by their number: a map for each row would cost more than the rest of it.
-var fewSales = func() (all [10]Answers) {
+// sharedSuccessCounts are the answers of nearly all rows of a catalogue, by their number: a map for each row would cost more than the rest of it.
+var sharedSuccessCounts = func() (all [10]Answers) {
 	for n := range all {
-		all[n] = Answers{sold: int64(n)}
+		all[n] = Answers{codeOK: int64(n)}
 	}
 	return all
 }()
 
-// sold is the code of a reservation.
-const sold = "ok"
+// codeOK is the code of a reservation.
+const codeOK = "ok"
 
-func answersOf(code string, n int64) Answers {
-	if code == sold && n >= 0 && n < int64(len(fewSales)) {
-		return fewSales[n]
+func newResponseCounts(code string, n int64) Answers {
+	if code == codeOK && n >= 0 && n < int64(len(sharedSuccessCounts)) {
+		return sharedSuccessCounts[n]
 	}
 	return Answers{code: n}
 }
 
-// onlySales gives the number of reservations, if there are no other answers.
-func (a Answers) onlySales() (n int64, ok bool) {
-	n, ok = a[sold]
+// successCountIfOnly gives the number of reservations, if there are no other answers.
+func (a Answers) successCountIfOnly() (n int64, ok bool) {
+	n, ok = a[codeOK]
 	return n, ok && len(a) == 1
 }
 
@@ -64,9 +64,9 @@ func (a Answers) plus(more Answers) Answers {
 	if len(a) == 0 {
 		return more
 	}
-	if n, ok := a.onlySales(); ok {
-		if m, ok := more.onlySales(); ok {
-			return answersOf(sold, n+m)
+	if n, ok := a.successCountIfOnly(); ok {
+		if m, ok := more.successCountIfOnly(); ok {
+			return newResponseCounts(codeOK, n+m)
 		}
 	}
 	sum := maps.Clone(a)
@@ -111,8 +111,8 @@ type Note struct {
 	Unknown string `json:"unknown,omitempty"`
 }
 
-// about reports whether the note is about a SKU, or may be: where many were changed at once not all are named.
-func (n *Note) about(sku string) bool {
+// mayConcernSKU reports whether the note is about a SKU, or may be: where many were changed at once not all are named.
+func (n *Note) mayConcernSKU(sku string) bool {
 	var d struct {
 		To   string   `json:"to_sku"`
 		SKUs []string `json:"skus"`
@@ -143,7 +143,7 @@ func (r *Row) add(o *Row) {
 		r.Stock = o.Stock
 	} else { // what was there in the end of the first part goes on
 		now := *r.Stock
-		now.follow(o)
+		now.advance(o)
 		r.Stock = &now
 	}
 	r.Answers = r.Answers.plus(o.Answers)
@@ -155,8 +155,8 @@ func (r *Row) reservedChange() int64 { return r.Held + r.SetAside - r.Sold - r.F
 // committedChange returns by how much the committed units changed.
 func (r *Row) committedChange() int64 { return r.Sold - r.Settled }
 
-// asked reports whether a buyer has done something.
-func (r *Row) asked() bool { return r.Held+r.Sold+r.Freed+r.Returned > 0 || len(r.Answers) > 0 }
+// hasSales reports whether a buyer has done something.
+func (r *Row) hasSales() bool { return r.Held+r.Sold+r.Freed+r.Returned > 0 || len(r.Answers) > 0 }
 
 func sortRows(rows []Row) {
 	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(a.At, b.At) })
@@ -179,8 +179,8 @@ func byMinute(rows []Row) iter.Seq2[int64, []Row] {
 	}
 }
 
-// reduce adds up the rows of the same step, and sorts them, in place.
-func reduce(rows []Row, step time.Duration) []Row {
+// sumByStep adds up the rows of the same step, and sorts them, in place.
+func sumByStep(rows []Row, step time.Duration) []Row {
 	sortRows(rows)
 	sums := rows[:0]
 	for i := range rows {
@@ -195,8 +195,8 @@ func reduce(rows []Row, step time.Duration) []Row {
 	return sums
 }
 
-// count adds a change of units to the row.
-func (r *Row) count(change *allocator.UnitChange) {
+// addUnitChange adds a change of units to the row.
+func (r *Row) addUnitChange(change *allocator.UnitChange) {
 	r.Held += int64(change.Reserved)
 	r.Sold += int64(change.Sold)
 	r.Freed += int64(change.Released)

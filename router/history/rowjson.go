@@ -15,7 +15,7 @@ func appendRows(b []byte, rows []Row) []byte {
 	b = append(b, '[')
 	for i := range rows {
 		r := &rows[i]
-		b = strconv.AppendInt(append(comma(b), `{"t":`...), r.At, 10)
+		b = strconv.AppendInt(append(appendComma(b), `{"t":`...), r.At, 10)
 		b = appendField(b, `"h":`, r.Held)
 		b = appendField(b, `"s":`, r.Sold)
 		b = appendField(b, `"f":`, r.Freed)
@@ -24,7 +24,7 @@ func appendRows(b []byte, rows []Row) []byte {
 		b = appendField(b, `"e":`, r.Settled)
 		b = appendField(b, `"w":`, r.SetAside)
 		if len(r.Answers) > 0 {
-			b = appendAnswers(append(b, `,"a":`...), r.Answers)
+			b = appendResponseCounts(append(b, `,"a":`...), r.Answers)
 		}
 		if s := r.Stock; s != nil {
 			b = appendField(append(b, `,"n":{`...), `"o":`, s.OnHand)
@@ -36,13 +36,13 @@ func appendRows(b []byte, rows []Row) []byte {
 	return append(b, ']')
 }
 
-// salesBegin is how answers begin that are only reservations.
-const salesBegin = `{"` + sold + `":`
+// successCountPrefix is how answers begin that are only reservations.
+const successCountPrefix = `{"` + codeOK + `":`
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (a *Answers) UnmarshalJSON(text []byte) error {
-	if rest, ok := bytes.CutPrefix(text, []byte(salesBegin)); ok && len(rest) == len("1}") { // it is valid JSON
-		*a = answersOf(sold, int64(rest[0]-'0'))
+	if rest, ok := bytes.CutPrefix(text, []byte(successCountPrefix)); ok && len(rest) == len("1}") { // it is valid JSON
+		*a = newResponseCounts(codeOK, int64(rest[0]-'0'))
 		return nil
 	}
 	*a = nil // it may be shared
@@ -50,13 +50,13 @@ func (a *Answers) UnmarshalJSON(text []byte) error {
 }
 
 // unmarshal reads what encoding/json has written, in half of the time that this would take.
-func unmarshal(text []byte, into any) error { return json2.Unmarshal(text, into, lenient) }
+func unmarshal(text []byte, into any) error { return json2.Unmarshal(text, into, lenientJSON) }
 
-var lenient = json2.JoinOptions(json1.FormatDurationAsNano(true), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+var lenientJSON = json2.JoinOptions(json1.FormatDurationAsNano(true), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 
-func appendAnswers(b []byte, answers Answers) []byte {
-	if n, ok := answers.onlySales(); ok {
-		return append(strconv.AppendInt(append(b, salesBegin...), n, 10), '}')
+func appendResponseCounts(b []byte, answers Answers) []byte {
+	if n, ok := answers.successCountIfOnly(); ok {
+		return append(strconv.AppendInt(append(b, successCountPrefix...), n, 10), '}')
 	}
 	text, _ := json.Marshal(answers) // names and numbers
 	return append(b, text...)
@@ -67,11 +67,11 @@ func appendField(b []byte, name string, n int64) []byte {
 	if n == 0 {
 		return b
 	}
-	return strconv.AppendInt(append(comma(b), name...), n, 10)
+	return strconv.AppendInt(append(appendComma(b), name...), n, 10)
 }
 
-// comma writes one unless a list or an object has just begun.
-func comma(b []byte) []byte {
+// appendComma writes one unless a list or an object has just begun.
+func appendComma(b []byte) []byte {
 	if last := b[len(b)-1]; last == '[' || last == '{' {
 		return b
 	}

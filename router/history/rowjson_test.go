@@ -23,7 +23,7 @@ func TestRowsAsJSON(t *testing.T) {
 	}
 	for _, row := range []Row{
 		{}, {At: 1, Came: -1}, {Stock: &Stock{}}, {Stock: &Stock{Sold: 2}}, {Answers: Answers{}}, {Answers: Answers{"no": 1}},
-		{Answers: Answers{sold: 0}}, {Answers: Answers{sold: 9}}, {Answers: Answers{sold: 10}}, {Answers: Answers{sold: -1}}, {Answers: Answers{sold: 1, Gone: 2}},
+		{Answers: Answers{codeOK: 0}}, {Answers: Answers{codeOK: 9}}, {Answers: Answers{codeOK: 10}}, {Answers: Answers{codeOK: -1}}, {Answers: Answers{codeOK: 1, Gone: 2}},
 	} {
 		if !same([]Row{row, row}) {
 			t.Errorf("%+v is written as %s", row, appendRows(nil, []Row{row}))
@@ -31,13 +31,13 @@ func TestRowsAsJSON(t *testing.T) {
 	}
 }
 
-// TestQuestionsArrive has what the two libraries for JSON read differently by default.
-func TestQuestionsArrive(t *testing.T) {
-	sent := question{
+// TestRequestRoundTrip has what the two libraries for JSON read differently by default.
+func TestRequestRoundTrip(t *testing.T) {
+	sent := request{
 		Keep: &Memo{Notes: []Note{{Before: json.RawMessage(`null`), After: json.RawMessage(`{"a":1,"a":"` + "\xff" + `"}`)}}},
 		Rows: &Span{SKU: "hat", Step: time.Minute}, Notes: &Notes{Before: MarkAt(7)},
 	}
-	var got question
+	var got request
 	if err := decode(encode(sent), &got); err != nil || !reflect.DeepEqual(got, sent) {
 		t.Errorf("%+v, %v", got, err)
 	}

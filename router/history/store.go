@@ -30,43 +30,43 @@ const (
 // The file has a bucket for each hour, which begins with the kind and has the hour since 1970 behind it. In it the rows
 // are by SKU, source and, while there is one for each second, minute. A 0 is between the parts: no SKU has one.
 const (
-	inSeconds = 's'
-	inMinutes = 'm'
-	inNotes   = 'n' // of who did what: by time and id
+	kindSecondRows   = 's'
+	kindMinuteRows   = 'm'
+	kindAuditRecords = 'n' // of who did what: by time and id
 )
 
-// placesBucket has how far the events of each shard are counted.
-var placesBucket = []byte("places")
+// positionsBucket has how far the events of each shard are counted.
+var positionsBucket = []byte("places")
 
 // Store keeps a node's part of the history. It is safe for concurrent use.
 type Store struct {
-	name string
-	log  *slog.Logger
-	most int64 // bytes that may be in use
+	path     string
+	log      *slog.Logger
+	maxBytes int64 // bytes that may be in use
 
-	counts atomic.Pointer[Recorder] // has what is not kept yet; nil: nobody
-	heard  heard
+	recorder atomic.Pointer[Recorder] // has what is not kept yet; nil: nobody
+	buffer   writeBuffer
 
-	writing sync.Mutex
+	writeMu sync.Mutex
 	db      atomic.Pointer[bbolt.DB] // changed only with writing
 }
 
 // OpenStore opens the store of a data directory.
 func OpenStore(dir string, log *slog.Logger) (*Store, error) {
-	s := &Store{name: filepath.Join(dir, fileName), log: log, most: maxSize}
+	s := &Store{path: filepath.Join(dir, fileName), log: log, maxBytes: maxFileBytes}
 	err := s.open()
-	if damaged(err) {
-		err = s.renew(err)
+	if isCorruption(err) {
+		err = s.replaceCorruptFile(err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open history database %s: %w", s.name, err)
+		return nil, fmt.Errorf("open history database %s: %w", s.path, err)
 	}
 	return s, nil
 }
 
 func (s *Store) open() error {
-	return careful(func() error {
-		db, err := bbolt.Open(s.name, 0o600, &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType})
+	return recoverCorruption(func() error {
+		db, err := bbolt.Open(s.path, 0o600, &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType})
 		if err == nil {
 			s.db.Store(db)
 		}
@@ -79,20 +79,20 @@ func (s *Store) Close() error {
 	if s == nil {
 		return nil
 	}
-	return errors.Join(s.keepHeard(), s.db.Load().Close())
+	return errors.Join(s.flushBuffer(), s.db.Load().Close())
 }
 
-// damaged reports whether an error says that the file can't be read.
-func damaged(err error) bool {
+// isCorruption reports whether an error says that the file can't be read.
+func isCorruption(err error) bool {
 	return errors.Is(err, bbolterrors.ErrInvalid) || errors.Is(err, bbolterrors.ErrChecksum) || errors.Is(err, bbolterrors.ErrVersionMismatch)
 }
 
-// careful makes an error of what bbolt panics with when it comes to a damaged page, or to one that is not there.
-func careful(work func() error) (err error) {
+// recoverCorruption makes an error of what bbolt panics with when it comes to a damaged page, or to one that is not there.
+func recoverCorruption(work func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
-		if damage := recover(); damage != nil {
-			err = fmt.Errorf("%w: %v", bbolterrors.ErrInvalid, damage)
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("%w: %v", bbolterrors.ErrInvalid, cause)
 		}
 	}()
 	return work()
@@ -101,45 +101,45 @@ func careful(work func() error) (err error) {
 // view reads the file.
 func (s *Store) view(read func(*bbolt.Tx) error) error {
 	db := s.db.Load()
-	err := careful(func() error { return db.View(read) })
-	if damaged(err) {
-		s.writing.Lock()
-		defer s.writing.Unlock()
+	err := recoverCorruption(func() error { return db.View(read) })
+	if isCorruption(err) {
+		s.writeMu.Lock()
+		defer s.writeMu.Unlock()
 		if s.db.Load() == db { // else it was renewed meanwhile
-			err = errors.Join(err, s.renew(err))
+			err = errors.Join(err, s.replaceCorruptFile(err))
 		}
 	}
 	return err
 }
 
-// viewRows reads the file with all rows that were told. If these can't be written, as on a full disk, the others are still read.
-func (s *Store) viewRows(read func(*bbolt.Tx) error) error {
-	s.catchUp()
+// flushAndView reads the file with all rows that were told. If these can't be written, as on a full disk, the others are still read.
+func (s *Store) flushAndView(read func(*bbolt.Tx) error) error {
+	s.flushBufferOrLog()
 	return s.view(read)
 }
 
 // update changes the file.
 func (s *Store) update(change func(*bbolt.Tx) error) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	err := careful(func() error { return s.db.Load().Update(change) })
-	if damaged(err) {
-		err = errors.Join(err, s.renew(err))
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	err := recoverCorruption(func() error { return s.db.Load().Update(change) })
+	if isCorruption(err) {
+		err = errors.Join(err, s.replaceCorruptFile(err))
 	}
 	return err
 }
 
-// renew puts a damaged file aside, and begins a new one: no sale waits for its history, and the other nodes have the same.
+// replaceCorruptFile puts a damaged file aside, and begins a new one: no sale waits for its history, and the other nodes have the same.
 // The old one stays open, for others may be reading it, and after a panic its locks may never be free.
-func (s *Store) renew(damage error) error {
-	s.log.Warn("history database is corrupt; starting a new one (other nodes keep their own history)", "error", damage, "old", s.name+".damaged")
-	if err := os.Rename(s.name, s.name+".damaged"); err != nil {
+func (s *Store) replaceCorruptFile(cause error) error {
+	s.log.Warn("history database is corrupt; starting a new one (other nodes keep their own history)", "error", cause, "old", s.path+".damaged")
+	if err := os.Rename(s.path, s.path+".damaged"); err != nil {
 		return err
 	}
 	return s.open()
 }
 
-func hourBucket(kind byte, at int64) []byte {
+func hourBucketName(kind byte, at int64) []byte {
 	return binary.BigEndian.AppendUint32([]byte{kind}, uint32(at/3600))
 }
 
@@ -149,16 +149,16 @@ func appendRowKey(b []byte, k Key, minute int64) []byte {
 }
 
 // Keep adds rows and notes, and how far the shards' events are counted with them.
-func (s *Store) Keep(m *Memo, places map[string]events.Position) error {
-	if m.empty() {
+func (s *Store) Keep(m *Memo, positions map[string]events.Position) error {
+	if m.isEmpty() {
 		return nil
 	}
 	return s.update(func(tx *bbolt.Tx) error {
-		if err := keepRows(tx, m.Rows); err != nil {
+		if err := putRows(tx, m.Rows); err != nil {
 			return err
 		}
 		for _, n := range m.Notes {
-			b, err := tx.CreateBucketIfNotExists(hourBucket(inNotes, n.At/1000))
+			b, err := tx.CreateBucketIfNotExists(hourBucketName(kindAuditRecords, n.At/1000))
 			if err != nil {
 				return err
 			}
@@ -167,12 +167,12 @@ func (s *Store) Keep(m *Memo, places map[string]events.Position) error {
 				return err
 			}
 		}
-		return errors.Join(keepUses(tx, m.Uses), keepPlaces(tx, places))
+		return errors.Join(putTokenUses(tx, m.Uses), putPositions(tx, positions))
 	})
 }
 
-// keepRows adds rows to the seconds. It sorts those of each series.
-func keepRows(tx *bbolt.Tx, all []Series) error {
+// putRows adds rows to the seconds. It sorts those of each series.
+func putRows(tx *bbolt.Tx, all []Series) error {
 	var c *bbolt.Cursor
 	var hour int64
 	var key []byte
@@ -180,7 +180,7 @@ func keepRows(tx *bbolt.Tx, all []Series) error {
 		sortRows(series.Rows)
 		for minute, rows := range byMinute(series.Rows) {
 			if c == nil || hour != minute/60 {
-				b, err := tx.CreateBucketIfNotExists(hourBucket(inSeconds, minute*60))
+				b, err := tx.CreateBucketIfNotExists(hourBucketName(kindSecondRows, minute*60))
 				if err != nil {
 					return err
 				}
@@ -195,9 +195,9 @@ func keepRows(tx *bbolt.Tx, all []Series) error {
 	return nil
 }
 
-func keepPlaces(tx *bbolt.Tx, places map[string]events.Position) error {
-	b, err := tx.CreateBucketIfNotExists(placesBucket)
-	for shard, at := range places {
+func putPositions(tx *bbolt.Tx, positions map[string]events.Position) error {
+	b, err := tx.CreateBucketIfNotExists(positionsBucket)
+	for shard, at := range positions {
 		if err == nil {
 			err = b.Put([]byte(shard), binary.BigEndian.AppendUint64(nil, at.Index))
 		}
@@ -210,7 +210,7 @@ func keepPlaces(tx *bbolt.Tx, places map[string]events.Position) error {
 func (s *Store) Place(shard string) (at events.Position) {
 	at = events.Position{Index: 1}
 	_ = s.view(func(tx *bbolt.Tx) error { // of a damaged file nothing is known
-		if b := tx.Bucket(placesBucket); b != nil {
+		if b := tx.Bucket(positionsBucket); b != nil {
 			if v := b.Get([]byte(shard)); len(v) == 8 {
 				at = events.Position{Index: binary.BigEndian.Uint64(v)}
 			}
@@ -222,9 +222,9 @@ func (s *Store) Place(shard string) (at events.Position) {
 
 // addRows adds rows to those of a key. It looks for them with a cursor of the bucket, since Get would make one each time.
 func addRows(c *bbolt.Cursor, key []byte, rows []Row, step time.Duration) error {
-	var rowRoom [2]Row
-	var textRoom [256]byte
-	all := append(rowRoom[:0], rows...)
+	var rowBuffer [2]Row
+	var textBuffer [256]byte
+	all := append(rowBuffer[:0], rows...)
 	if k, value := c.Seek(key); bytes.Equal(k, key) {
 		earlier, err := decodeRows(value)
 		if err != nil {
@@ -232,7 +232,7 @@ func addRows(c *bbolt.Cursor, key []byte, rows []Row, step time.Duration) error 
 		}
 		all = slices.Concat(earlier, rows)
 	}
-	return c.Bucket().Put(key, s2.Encode(nil, appendRows(textRoom[:0], reduce(all, step))))
+	return c.Bucket().Put(key, s2.Encode(nil, appendRows(textBuffer[:0], sumByStep(all, step))))
 }
 
 func decodeRows(value []byte) (rows []Row, err error) {
@@ -248,19 +248,19 @@ func decodeRows(value []byte) (rows []Row, err error) {
 
 // Rows gives the rows of a SKU by source.
 func (s *Store) Rows(span *Span) (found map[string][]Row, err error) {
-	err = s.viewRows(func(tx *bbolt.Tx) (err error) {
-		found, err = rowsIn(tx, span)
+	err = s.flushAndView(func(tx *bbolt.Tx) (err error) {
+		found, err = readRows(tx, span)
 		return err
 	})
 	return found, err
 }
 
-func rowsIn(tx *bbolt.Tx, span *Span) (map[string][]Row, error) {
+func readRows(tx *bbolt.Tx, span *Span) (map[string][]Row, error) {
 	found, prefix, step := make(map[string][]Row), []byte(span.SKU+"\x00"), max(span.Step, time.Second)
-	for _, hour := range hours(tx, []byte{inMinutes, inSeconds}, span.From, span.To) {
+	for _, hour := range listHourBuckets(tx, []byte{kindMinuteRows, kindSecondRows}, span.From, span.To) {
 		c := tx.Bucket(hour).Cursor()
 		for k, v := c.Seek(prefix); bytes.HasPrefix(k, prefix); k, v = c.Next() {
-			if minute := hourOf(hour).Unix() + 60*int64(k[len(k)-1]); hour[0] == inSeconds && (minute+60 <= span.From || minute >= span.To) {
+			if minute := hourStart(hour).Unix() + 60*int64(k[len(k)-1]); hour[0] == kindSecondRows && (minute+60 <= span.From || minute >= span.To) {
 				continue
 			}
 			rows, err := decodeRows(v)
@@ -269,40 +269,40 @@ func rowsIn(tx *bbolt.Tx, span *Span) (map[string][]Row, error) {
 			}
 			source := string(k[len(prefix) : len(k)-2])
 			if rows = slices.DeleteFunc(rows, func(r Row) bool { return r.At < span.From || r.At >= span.To }); len(rows) > 0 {
-				found[source] = append(found[source], reduce(rows, step)...)
+				found[source] = append(found[source], sumByStep(rows, step)...)
 			}
 		}
 	}
 	for source := range found {
-		found[source] = reduce(found[source], step)
+		found[source] = sumByStep(found[source], step)
 	}
 	return found, nil
 }
 
 // Notes gives the newest ones first.
-func (s *Store) Notes(asked *Notes) (all []Note, err error) {
-	if len(asked.Before) < len(MarkAt(0)) {
+func (s *Store) Notes(query *Notes) (all []Note, err error) {
+	if len(query.Before) < len(MarkAt(0)) {
 		return nil, errors.New("audit log cursor is too short")
 	}
 	err = s.view(func(tx *bbolt.Tx) error {
-		from, to := MarkAt(asked.From*1000), int64(binary.BigEndian.Uint64(asked.Before)/1000)
-		for _, hour := range slices.Backward(hours(tx, []byte{inNotes}, asked.From, to)) {
+		from, to := MarkAt(query.From*1000), int64(binary.BigEndian.Uint64(query.Before)/1000)
+		for _, hour := range slices.Backward(listHourBuckets(tx, []byte{kindAuditRecords}, query.From, to)) {
 			c := tx.Bucket(hour).Cursor()
 			var k, v []byte
-			if next, _ := c.Seek(asked.Before); next == nil {
+			if next, _ := c.Seek(query.Before); next == nil {
 				k, v = c.Last()
 			} else {
 				k, v = c.Prev()
 			}
-			for ; bytes.Compare(k, from) >= 0 && len(all) < asked.Most; k, v = c.Prev() {
-				if !asked.lists(string(k[min(len(k), len(from)):])) {
+			for ; bytes.Compare(k, from) >= 0 && len(all) < query.Most; k, v = c.Prev() {
+				if !query.matchesKind(string(k[min(len(k), len(from)):])) {
 					continue
 				}
 				var n Note
 				if err := json.Unmarshal(v, &n); err != nil {
 					return fmt.Errorf("%w: %w", bbolterrors.ErrInvalid, err)
 				}
-				if asked.wants(&n) {
+				if query.matchesSKU(&n) {
 					all = append(all, n)
 				}
 			}
@@ -312,11 +312,11 @@ func (s *Store) Notes(asked *Notes) (all []Note, err error) {
 	return all, err
 }
 
-// hours are the buckets of some kinds that have something of a time.
-func hours(tx *bbolt.Tx, kinds []byte, from, to int64) (names [][]byte) {
+// listHourBuckets are the buckets of some kinds that have something of a time.
+func listHourBuckets(tx *bbolt.Tx, kinds []byte, from, to int64) (names [][]byte) {
 	for _, kind := range kinds {
 		c := tx.Cursor()
-		for name, _ := c.Seek(hourBucket(kind, from)); len(name) == 5 && name[0] == kind && bytes.Compare(name, hourBucket(kind, to)) <= 0; name, _ = c.Next() {
+		for name, _ := c.Seek(hourBucketName(kind, from)); len(name) == 5 && name[0] == kind && bytes.Compare(name, hourBucketName(kind, to)) <= 0; name, _ = c.Next() {
 			names = append(names, name)
 		}
 	}

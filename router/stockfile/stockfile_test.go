@@ -16,8 +16,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// read reads a file with parameters, which are written as in an address.
-func read(data, parameters string) (*File, error) {
+// readWithParameters reads a file with parameters, which are written as in an address.
+func readWithParameters(data, parameters string) (*File, error) {
 	o := Options{Chosen: make(map[string]string)}
 	for pair := range strings.SplitSeq(parameters, "&") {
 		name, value, _ := strings.Cut(pair, "=")
@@ -28,10 +28,10 @@ func read(data, parameters string) (*File, error) {
 	return Read(strings.NewReader(data), o)
 }
 
-// told is what Read makes of a file, in a line: SKU=units of each row, SKU! and why it is refused, or (SKU) that is left out; then each
+// summarize is what Read makes of a file, in a line: SKU=units of each row, SKU! and why it is refused, or (SKU) that is left out; then each
 // question with the results of its first two answers.
-func told(data, parameters string) string {
-	f, err := read(data, parameters)
+func summarize(data, parameters string) string {
+	f, err := readWithParameters(data, parameters)
 	var parts []string
 	if err != nil {
 		parts = append(parts, "the file "+err.Error())
@@ -44,7 +44,7 @@ func told(data, parameters string) string {
 			parts = append(parts, r.SKU+"! "+r.Errors[0].Detail)
 		default:
 			fields, _, _ := strings.Cut(r.Fields, `,"metadata":{"name"`)
-			parts = append(parts, r.SKU+"="+show(r.Units)+fields)
+			parts = append(parts, r.SKU+"="+formatOptional(r.Units)+fields)
 		}
 	}
 	for _, p := range f.Reading.Parts {
@@ -58,29 +58,29 @@ func told(data, parameters string) string {
 // example is a file, its parameters, and what is told of it. In that, … stands for any text within one part.
 type example struct{ name, data, parameters, want string }
 
-func check(t *testing.T, examples []example) {
+func checkExamples(t *testing.T, examples []example) {
 	t.Helper()
 	for _, e := range examples {
 		want := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(e.want), "…", "[^;]*") + "$")
-		if got := told(e.data, e.parameters); !want.MatchString(got) {
+		if got := summarize(e.data, e.parameters); !want.MatchString(got) {
 			t.Errorf("%s:\n%s, want\n%s", e.name, got, e.want)
 		}
 	}
 }
 
-func show(n *int64) string {
+func formatOptional(n *int64) string {
 	if n == nil {
 		return "-"
 	}
 	return strconv.FormatInt(*n, 10)
 }
 
-const shopify = "Handle,SKU,Location,Unavailable (not editable),Committed (not editable),Available (not editable),On hand (current),On hand (new)\n" +
+const shopifyExport = "Handle,SKU,Location,Unavailable (not editable),Committed (not editable),Available (not editable),On hand (current),On hand (new)\n" +
 	"tee,TEE-S,Warehouse,0,2,40,42,\ntee,TEE-S,\"Shop, Main Street\",0,0,5,5,\ntee,TEE-M,Warehouse,0,0,not stocked,not stocked,\n"
 
-// TestShape has the forms in which programs and people write tables.
-func TestShape(t *testing.T) {
-	check(t, []example{
+// TestTextLayouts has the forms in which programs and people write tables.
+func TestTextLayouts(t *testing.T) {
+	checkExamples(t, []example{
 		{"own names", "sku,on_hand,max_per_buyer\nA,5,2\nB,6,\n", "", `A=5,"max_per_buyer":2; B=6`},
 		{"as people write it", "\uFEFF SKU ,On hand\nTEE-S,42\n\n,\n", "", "TEE-S=42"},
 		{"a title and notes above", "SKU stock of May\n\n# by Ann\nsku\ton_hand\nA\t5\n", "", "A=5"},
@@ -121,9 +121,9 @@ func TestShape(t *testing.T) {
 	})
 }
 
-// TestColumns: what a heading means, and what is asked.
-func TestColumns(t *testing.T) {
-	check(t, []example{
+// TestColumnMapping: what a heading means, and what is asked.
+func TestColumnMapping(t *testing.T) {
+	checkExamples(t, []example{
 		{"remarks", "SKU (required),Quantity (pcs),Quantity (sold)\nA,5,9\n", "", "A=5"},
 		{"a heading in two lines", "\"Product\nCode\",\"Current\nstock\"\nA,5\n", "", "A=5"},
 		{"the word SKU wins", "Item number,Parent SKU,Custom label (SKU),Qty\n31,P,A,5\n", "", "A=5"},
@@ -152,13 +152,13 @@ func TestColumns(t *testing.T) {
 	})
 }
 
-// TestGoods: which rows are goods.
-func TestGoods(t *testing.T) {
+// TestSkippedAndMergedRows: which rows are goods.
+func TestSkippedAndMergedRows(t *testing.T) {
 	const lots, places = "sku,lot,qty\nA,L1,40\nA,L2,60\n", "locations=all"
-	check(t, []example{
+	checkExamples(t, []example{
 		{"no SKUs", "sku;qty\n4,00638E+12;5\n12E3;1\n#REF!;2\n#NV;3\nT-S, T-M;4\n01. Mrz;8\n#7;9\n", "", "4,00638E+12! …scientific notation…; 12E3=1; #REF!! …error…; #NV! …error…; T-S, T-M! …several…; 01. Mrz! …date…; #7=9"},
-		{"Shopify", shopify, places, "TEE-S=45; (TEE-M)"},
-		{"not all places", shopify, "", `the file lists stock by location (column "Location")…specify locations=all; rows? [{add TEE-S has 45} {first TEE-S has 40}]`},
+		{"Shopify", shopifyExport, places, "TEE-S=45; (TEE-M)"},
+		{"not all places", shopifyExport, "", `the file lists stock by location (column "Location")…specify locations=all; rows? [{add TEE-S has 45} {first TEE-S has 40}]`},
 		{"a place twice", "sku,qty,store\nA,1,x\nA,2,x\n", places, "A! …specify rows=add or rows=first; A! …; rows? [{add A has 3} {first A has 1}]"},
 		{"lots in one place", "sku,lot,qty,store\nA,L1,1,x\nA,L2,2,x\n", places, "A! …; A! …; rows? …"},
 		{"lots", lots, "", "A! …; A! …; rows? [{add A has 100} {first A has 40}]"},
@@ -193,8 +193,8 @@ func TestGoods(t *testing.T) {
 	})
 }
 
-// TestShops has the headings of exports that shops and marketplaces give, some of a hundred.
-func TestShops(t *testing.T) {
+// TestShopExports has the headings of exports that shops and marketplaces give, some of a hundred.
+func TestShopExports(t *testing.T) {
 	for name, data := range map[string]string{
 		"Shopify, products":   "Handle,Title,Variant SKU,Variant Inventory Tracker,Variant Inventory Qty,Image Src\ntee,Tee,A,shopify,5,x.png\ntee,,,,,y.png\n",
 		"WooCommerce":         "ID,Type,SKU,Name,\"In stock?\",Stock,\"Low stock amount\",\"Weight (kg)\"\n7,simple,A,Tee,1,5,,0.2\n",
@@ -211,7 +211,7 @@ func TestShops(t *testing.T) {
 		"German":              "Art.-Nr.;Bezeichnung;Lagerbestand;Verfügbarer Bestand\r\nA;Tee;7;5\r\n",
 		"German, a warehouse": "Artikelnummer;Lager;Bestand\r\nA;Berlin;5\r\n",
 	} {
-		if got := told(data, "locations=all"); got != "A=5" {
+		if got := summarize(data, "locations=all"); got != "A=5" {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
@@ -219,7 +219,7 @@ func TestShops(t *testing.T) {
 
 // TestJSON has what other programs write.
 func TestJSON(t *testing.T) {
-	check(t, []example{
+	checkExamples(t, []example{
 		{"lines", "{\"sku\":\"A\",\"on_hand\":5}\n\n{\"sku\":\"B\",\"on_hand\":6,\"metadata\":{\"a\":[1.50]}}", "", `A=5; B=6,"metadata":{"a":[1.50]}`},
 		{"a byte-order mark, fractions, null", "\uFEFF{\"sku\":\"A\",\"on_hand\":5.000,\"sale_starts_at\":null,\"metadata\":null}\n", "", "A=5"},
 		{"an array", "[\n {\"sku\":\"A\",\"on_hand\":5},\n {\"sku\":417,\"on_hand\":\"6\"}\n]\n", "", "A=5; 417=6"},
@@ -240,9 +240,9 @@ func TestJSON(t *testing.T) {
 	})
 }
 
-// TestLinesOfJSON: a line that is broken does not change the numbers of the others.
-func TestLinesOfJSON(t *testing.T) {
-	f, err := read("{\"sku\":\"A\",\"on_hand\":5}\n{\"sku\n\n{\"sku\":\"B\",\"on_hand\":6}\n", "")
+// TestInvalidJSONLineKeepsLineNumbers: a line that is broken does not change the numbers of the others.
+func TestInvalidJSONLineKeepsLineNumbers(t *testing.T) {
+	f, err := readWithParameters("{\"sku\":\"A\",\"on_hand\":5}\n{\"sku\n\n{\"sku\":\"B\",\"on_hand\":6}\n", "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -265,7 +265,7 @@ func TestCodePages(t *testing.T) {
 		return data
 	}
 	polish := in("windows-1250", "KOŁO")
-	check(t, []example{
+	checkExamples(t, []example{
 		{"Polish", polish, "", "KO£O! …specify encoding=NAME; CUP=6; encoding? [{windows-1252 KO£O} {windows-1250 KOŁO}]"},
 		{"the language proposes", polish, "language=pl-PL", "KOŁO! …; CUP=6; encoding? [{windows-1250 KOŁO} {windows-1252 KO£O}]"},
 		{"chosen", polish, "encoding=windows-1250", "KOŁO=5; CUP=6"},
@@ -299,7 +299,7 @@ func TestEncodings(t *testing.T) {
 		"UTF-8": table, "Windows-1252": windows, "old Mac": mac, "UTF-16": utf16Of(binary.LittleEndian), "UTF-16, big-endian": utf16Of(binary.BigEndian),
 		"UTF-16 without a mark": utf16Of(binary.LittleEndian)[2:], "decomposed": decomposed,
 	} {
-		if got := told(data, ""); got != "Mütze=5" {
+		if got := summarize(data, ""); got != "Mütze=5" {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
@@ -326,7 +326,7 @@ func TestNumbers(t *testing.T) {
 		for i, cell := range strings.Split(column, "|") {
 			fmt.Fprintf(&data, "S%d\t%s\n", i, cell)
 		}
-		f, err := read(data.String(), "")
+		f, err := readWithParameters(data.String(), "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -334,7 +334,7 @@ func TestNumbers(t *testing.T) {
 		for _, r := range f.Rows {
 			switch {
 			case len(r.Errors) == 0:
-				got = append(got, show(r.Units))
+				got = append(got, formatOptional(r.Units))
 			case strings.Contains(r.Errors[0].Detail, " may have been rounded"):
 				got = append(got, "rounded")
 			case strings.Contains(r.Errors[0].Detail, " could mean "):
@@ -345,15 +345,15 @@ func TestNumbers(t *testing.T) {
 				got = append(got, "?")
 			}
 		}
-		if have := strings.Join(got, " "); have != want {
-			t.Errorf("%s: %s, want %s", column, have, want)
+		if joined := strings.Join(got, " "); joined != want {
+			t.Errorf("%s: %s, want %s", column, joined, want)
 		}
 	}
 }
 
 // TestDecimalComma: where semicolons separate the columns, a comma does not divide thousands.
 func TestDecimalComma(t *testing.T) {
-	check(t, []example{
+	checkExamples(t, []example{
 		{"three decimals", "sku;qty\nA;12,000\nB;2,500\nC;0\n", "", `A=12; B! is "2,500", but must be a whole number…decimal=point; C=0`},
 		{"beside plain numbers", "sku;qty\nA;12,000\nB;15\n", "", "A! …; B=15; decimal? [{point 12,000 is 12000} {comma 12,000 is 12}]"},
 		{"with tabs", "sku\tqty\nA\t12,000\nB\t2,500\n", "", "A! …; B! …; decimal? …"},
@@ -379,15 +379,15 @@ func TestTimes(t *testing.T) {
 		{"30.2.2027 10:00", berlin, "not a valid date and time"},
 		{"soon", "", "must be a date and time such as"},
 	} {
-		if got := told("sku\ton_hand\tsale_starts_at\nA\t1\t"+row[0], row[1]); !strings.Contains(got, row[2]) {
+		if got := summarize("sku\ton_hand\tsale_starts_at\nA\t1\t"+row[0], row[1]); !strings.Contains(got, row[2]) {
 			t.Errorf("%s: %s, want %s", row[0], got, row[2])
 		}
 	}
 }
 
-// TestLarge: a file has a limit of rows unless it is large, and its rows are the same in whichever piece they are read.
-func TestLarge(t *testing.T) {
-	if got := told("sku,on_hand\n"+strings.Repeat("A,5\n", MaxRows+1), ""); !strings.HasPrefix(got, "the file has more than 200000 rows") {
+// TestLargeFiles: a file has a limit of rows unless it is large, and its rows are the same in whichever piece they are read.
+func TestLargeFiles(t *testing.T) {
+	if got := summarize("sku,on_hand\n"+strings.Repeat("A,5\n", MaxRows+1), ""); !strings.HasPrefix(got, "the file has more than 200000 rows") {
 		t.Error(got)
 	}
 	var data strings.Builder
@@ -401,19 +401,19 @@ func TestLarge(t *testing.T) {
 		t.Fatal(len(f.Rows), err)
 	}
 	for i, r := range f.Rows {
-		if r.SKU != "S"+strconv.Itoa(i) || show(r.Units) != strconv.Itoa(i) || r.Lines[0] != i+2 {
+		if r.SKU != "S"+strconv.Itoa(i) || formatOptional(r.Units) != strconv.Itoa(i) || r.Lines[0] != i+2 {
 			t.Fatalf("%d: %+v", i, r)
 		}
 	}
 }
 
-// aSKU makes names as shops have them, but for those that are refused as no SKUs, such as 100.0.
-var aSKU = rapid.StringMatching(`[A-Za-zäöüÉß0-9][A-Za-z0-9äöü ._:/#|();"-]{0,20}[A-Za-z0-9)]`).Filter(func(sku string) bool { return new(table).checkSKUCell(sku, false) == "" })
+// validSKUGenerator makes names as shops have them, but for those that are refused as no SKUs, such as 100.0.
+var validSKUGenerator = rapid.StringMatching(`[A-Za-zäöüÉß0-9][A-Za-z0-9äöü ._:/#|();"-]{0,20}[A-Za-z0-9)]`).Filter(func(sku string) bool { return new(table).checkSKUCell(sku, false) == "" })
 
 // TestAnyDialect writes tables in the ways that people's programs do, and gets them back.
 func TestAnyDialect(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		skus := rapid.SliceOfNDistinct(aSKU, 1, 8, rapid.ID).Draw(t, "skus")
+		skus := rapid.SliceOfNDistinct(validSKUGenerator, 1, 8, rapid.ID).Draw(t, "skus")
 		separator := rapid.SampledFrom([]string{",", ";", "\t"}).Draw(t, "separator")
 		thousands := rapid.SampledFrom([]string{"", " ", "'", "\u202F"}).Draw(t, "thousands")
 		quoteAll := rapid.Bool().Draw(t, "quote all")
@@ -440,13 +440,13 @@ func TestAnyDialect(t *testing.T) {
 		data = strings.ReplaceAll(data, "\n", rapid.SampledFrom([]string{"\n", "\r\n", "\r"}).Draw(t, "line end"))
 		chosen := "sums=goods"
 		if windows, err := charmap.Windows1252.NewEncoder().String(data); err == nil && strings.Contains(data, "\n") && rapid.Bool().Draw(t, "Windows-1252") {
-			if data = windows; strings.Contains(told(data, ""), "encoding? ") {
+			if data = windows; strings.Contains(summarize(data, ""), "encoding? ") {
 				chosen += "&encoding=windows-1252"
 			}
 		} else if rapid.Bool().Draw(t, "mark") {
 			data = "\uFEFF" + data
 		}
-		if got := told(data, chosen); got != strings.Join(want, "; ") {
+		if got := summarize(data, chosen); got != strings.Join(want, "; ") {
 			t.Fatalf("%q\nis read as %s", data, got)
 		}
 	})
@@ -455,13 +455,13 @@ func TestAnyDialect(t *testing.T) {
 // FuzzRead: no file makes Read panic, or take much more memory than it is long. What it gives are rows of the file.
 func FuzzRead(f *testing.F) {
 	for _, seed := range []string{
-		"sku,on_hand\nA,5\n", shopify, "sep=|\nsku|qty\n'A|1,000\n", "{\"sku\":\"A\",\"on_hand\":5}\n{", `[{"sku":"A"},{"a":[1]}]`, "\xFF\xFEs\x00k\x00u\x00", "'sku'\t'qty'\n\"",
-		"sku,on_hand,sale_starts_at,watch,metadata\nTotal,1.2E+03,46392.4,x,{}\n", "PK\x03\x04", sheets(f, []any{"sku", "on_hand"}, []any{"A", 5}, []any{"B", 6}),
+		"sku,on_hand\nA,5\n", shopifyExport, "sep=|\nsku|qty\n'A|1,000\n", "{\"sku\":\"A\",\"on_hand\":5}\n{", `[{"sku":"A"},{"a":[1]}]`, "\xFF\xFEs\x00k\x00u\x00", "'sku'\t'qty'\n\"",
+		"sku,on_hand,sale_starts_at,watch,metadata\nTotal,1.2E+03,46392.4,x,{}\n", "PK\x03\x04", buildWorkbook(f, []any{"sku", "on_hand"}, []any{"A", 5}, []any{"B", 6}),
 	} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		file, err := read(string(data), []string{"", "locations=all", "rows=add&time_zone=UTC", "columns=sku=#1,on_hand=#2", "heading=0&columns=sku=#2"}[len(data)%5])
+		file, err := readWithParameters(string(data), []string{"", "locations=all", "rows=add&time_zone=UTC", "columns=sku=#1,on_hand=#2", "heading=0&columns=sku=#2"}[len(data)%5])
 		if _, ours := errors.AsType[Error](err); err != nil && !ours {
 			t.Fatalf("%T: %v", err, err)
 		}
@@ -475,19 +475,19 @@ func FuzzRead(f *testing.F) {
 			if r.Errors != nil || r.Skipped != "" || r.SKU != trimSpace(r.SKU) {
 				continue
 			}
-			again, err := read(string(r.Finished(nil, true)), "") // as the command sends it
-			if err != nil || again.Rows[0].SKU != r.SKU || show(again.Rows[0].Units) != show(r.Units) || show(again.Rows[0].Counted) != show(r.Counted) {
+			again, err := readWithParameters(string(r.Finished(nil, true)), "") // as the command sends it
+			if err != nil || again.Rows[0].SKU != r.SKU || formatOptional(again.Rows[0].Units) != formatOptional(r.Units) || formatOptional(again.Rows[0].Counted) != formatOptional(r.Counted) {
 				t.Errorf("%s is read as %+v: %v", r.Finished(nil, true), again.Rows, err)
 			}
 		}
 	})
 }
 
-// TestCountOfOnePlace: what was not counted anew in another place is still there.
-func TestCountOfOnePlace(t *testing.T) {
+// TestCountAtOneLocation: what was not counted anew in another place is still there.
+func TestCountAtOneLocation(t *testing.T) {
 	for last, want := range map[string]string{"": "-", "50": "55"} {
-		f, err := read(strings.Replace(shopify, "40,42,\n", "40,42,"+last+"\n", 1), "locations=all")
-		if err != nil || show(f.Rows[0].Counted) != want {
+		f, err := readWithParameters(strings.Replace(shopifyExport, "40,42,\n", "40,42,"+last+"\n", 1), "locations=all")
+		if err != nil || formatOptional(f.Rows[0].Counted) != want {
 			t.Errorf("%q: %+v, %v", last, f, err)
 		}
 	}

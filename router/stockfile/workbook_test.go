@@ -8,17 +8,17 @@ import (
 	"github.com/xuri/excelize/v2"
 )
 
-// formatted is a number with a format.
-type formatted struct {
+// formattedNumber is a number with a format.
+type formattedNumber struct {
 	value  any
 	format string
 }
 
-// calculated is a formula without a stored value.
-type calculated string
+// uncalculatedCell is a formula without a stored value.
+type uncalculatedCell string
 
-// sheets makes a workbook. A text begins a sheet of that name, which is hidden if it is "old"; all else are rows, or changes.
-func sheets(t testing.TB, all ...any) string {
+// buildWorkbook makes a workbook. A text begins a sheet of that name, which is hidden if it is "old"; all else are rows, or changes.
+func buildWorkbook(t testing.TB, all ...any) string {
 	t.Helper()
 	book := excelize.NewFile()
 	var errs []error
@@ -35,10 +35,10 @@ func sheets(t testing.TB, all ...any) string {
 			for i, value := range v {
 				cell := string(rune('A'+i)) + strconv.Itoa(line)
 				switch value := value.(type) {
-				case formatted:
+				case formattedNumber:
 					style, err := book.NewStyle(&excelize.Style{CustomNumFmt: &value.format})
 					errs = append(errs, err, book.SetCellValue(sheet, cell, value.value), book.SetCellStyle(sheet, cell, cell, style))
-				case calculated:
+				case uncalculatedCell:
 					errs = append(errs, book.SetCellFormula(sheet, cell, string(value)))
 				default:
 					errs = append(errs, book.SetCellValue(sheet, cell, value))
@@ -56,31 +56,31 @@ func sheets(t testing.TB, all ...any) string {
 // TestWorkbooks: they are read as they are shown.
 func TestWorkbooks(t *testing.T) {
 	head, a, b, c := []any{"SKU", "On hand"}, []any{"A", 5}, []any{"B", 6}, []any{"C", 9}
-	whole, twice := sheets(t, "Stock", head, a), sheets(t, "2026", head, a, b, "2027", head, []any{"A", 1})
-	check(t, []example{
-		{"formats", sheets(t, head, []any{formatted{417, "00000"}, formatted{1200, "#,##0"}}, []any{formatted{12, `"ART-"0000`}, formatted{7, `0 "pcs"`}}, []any{4006381333931, 0.1 * 3 * 10},
-			[]any{formatted{1234, "#,##0"}, formatted{1.234, "0"}}), "", `00417=1200; ART-0012=7; 4006381333931=3; 1234! is "1.2340", but must be a whole number`},
-		{"dates", sheets(t, head, []any{formatted{46082, "mmm-d"}, 5}, []any{"B", formatted{46082, "d.m"}}), "", `Mar-1! …converted to a date…; B! is "2026-03-01", which is not a number`},
-		{"days from 1904", sheets(t, []any{"SKU", "On hand", "Opens"}, []any{"A", 1, formatted{44930.5, "d.m.yy h:mm"}}, func(f *excelize.File) error {
+	whole, twice := buildWorkbook(t, "Stock", head, a), buildWorkbook(t, "2026", head, a, b, "2027", head, []any{"A", 1})
+	checkExamples(t, []example{
+		{"formats", buildWorkbook(t, head, []any{formattedNumber{417, "00000"}, formattedNumber{1200, "#,##0"}}, []any{formattedNumber{12, `"ART-"0000`}, formattedNumber{7, `0 "pcs"`}}, []any{4006381333931, 0.1 * 3 * 10},
+			[]any{formattedNumber{1234, "#,##0"}, formattedNumber{1.234, "0"}}), "", `00417=1200; ART-0012=7; 4006381333931=3; 1234! is "1.2340", but must be a whole number`},
+		{"dates", buildWorkbook(t, head, []any{formattedNumber{46082, "mmm-d"}, 5}, []any{"B", formattedNumber{46082, "d.m"}}), "", `Mar-1! …converted to a date…; B! is "2026-03-01", which is not a number`},
+		{"days from 1904", buildWorkbook(t, []any{"SKU", "On hand", "Opens"}, []any{"A", 1, formattedNumber{44930.5, "d.m.yy h:mm"}}, func(f *excelize.File) error {
 			return f.SetWorkbookProps(&excelize.WorkbookPropsOptions{Date1904: new(true)})
 		}), "time_zone=UTC", `A=1,"sale_starts_at":"2027-01-05T12:00:00.000Z"`},
-		{"formulas", sheets(t, head, []any{"A", calculated("2+3")}, b), "", "A! …a formula without a calculated value…; B=6"},
-		{"a hidden sheet", sheets(t, "old", head, a, b, c, "new", head, a), "", "A=5"},
-		{"one that explains", sheets(t, "How to", head, c, "Stock", head, a, b), "", "A=5; B=6"},
+		{"formulas", buildWorkbook(t, head, []any{"A", uncalculatedCell("2+3")}, b), "", "A! …a formula without a calculated value…; B=6"},
+		{"a hidden sheet", buildWorkbook(t, "old", head, a, b, c, "new", head, a), "", "A=5"},
+		{"one that explains", buildWorkbook(t, "How to", head, c, "Stock", head, a, b), "", "A=5; B=6"},
 		{"the same SKUs twice", twice, "", "the file has more than one sheet with stock data…; sheet? …"},
 		{"one is chosen", twice, "sheet=2027", "A=1"},
-		{"a later one with more", sheets(t, "Stock", head, a, "Ordered", head, b, c), "", "the file has more than one sheet…; sheet? …"},
-		{"a text with a point", sheets(t, head, []any{"A", "12.000"}, []any{formatted{10.1, "0.00"}, 5}), "decimal=comma", "A=12000; 10.10=5"},
-		{"a number beside it", sheets(t, head, []any{"A", "1.000"}, []any{"B", 2.5}), "", "A! …could mean 1 or 1000…; B! …; decimal? …"},
-		{"a SKU over two rows", sheets(t, head, a, []any{nil, 7}, func(f *excelize.File) error { return f.MergeCell("Sheet1", "A2", "A3") }), "rows=add", "A=12"},
-		{"other cells over two rows", sheets(t, []any{"SKU", "On hand", "Status", "Units per buyer"}, []any{"A", 5, nil, 2}, b, []any{"C", 9, "Damaged"}, []any{"D", 1}, func(f *excelize.File) error {
+		{"a later one with more", buildWorkbook(t, "Stock", head, a, "Ordered", head, b, c), "", "the file has more than one sheet…; sheet? …"},
+		{"a text with a point", buildWorkbook(t, head, []any{"A", "12.000"}, []any{formattedNumber{10.1, "0.00"}, 5}), "decimal=comma", "A=12000; 10.10=5"},
+		{"a number beside it", buildWorkbook(t, head, []any{"A", "1.000"}, []any{"B", 2.5}), "", "A! …could mean 1 or 1000…; B! …; decimal? …"},
+		{"a SKU over two rows", buildWorkbook(t, head, a, []any{nil, 7}, func(f *excelize.File) error { return f.MergeCell("Sheet1", "A2", "A3") }), "rows=add", "A=12"},
+		{"other cells over two rows", buildWorkbook(t, []any{"SKU", "On hand", "Status", "Units per buyer"}, []any{"A", 5, nil, 2}, b, []any{"C", 9, "Damaged"}, []any{"D", 1}, func(f *excelize.File) error {
 			return errors.Join(f.MergeCell("Sheet1", "D2", "D3"), f.MergeCell("Sheet1", "C4", "C5"))
 		}), "", `A=5,"max_per_buyer":2; B=6,"max_per_buyer":2; (C); (D)`},
-		{"a text over two columns is no SKU", sheets(t, []any{"Name", "SKU", "Qty"}, []any{"Jug", "A", 5}, []any{"Box", nil, 7}, func(f *excelize.File) error { return f.MergeCell("Sheet1", "A3", "B3") }), "", "A=5; ! is empty…"},
-		{"prices and shares", sheets(t, head, []any{"A", formatted{20, `"$"0.00`}}, []any{"B", formatted{1, "0%"}}), "", "A! …not a number; B! …not a number"},
-		{"an example beside unknown headings", sheets(t, []any{"Indeks", "Stan"}, a, "Example", head, c), "", "the file has more than one sheet…; sheet? …"},
-		{"hidden rows", sheets(t, head, a, b, func(f *excelize.File) error { return f.SetRowVisible("Sheet1", 2, false) }), "", "(A); B=6"},
-		{"a hidden column", sheets(t, []any{"SKU", "Stock", "Qty"}, []any{"A", 9, 5}, func(f *excelize.File) error { return f.SetColVisible("Sheet1", "B", false) }), "", "A=5"},
+		{"a text over two columns is no SKU", buildWorkbook(t, []any{"Name", "SKU", "Qty"}, []any{"Jug", "A", 5}, []any{"Box", nil, 7}, func(f *excelize.File) error { return f.MergeCell("Sheet1", "A3", "B3") }), "", "A=5; ! is empty…"},
+		{"prices and shares", buildWorkbook(t, head, []any{"A", formattedNumber{20, `"$"0.00`}}, []any{"B", formattedNumber{1, "0%"}}), "", "A! …not a number; B! …not a number"},
+		{"an example beside unknown headings", buildWorkbook(t, []any{"Indeks", "Stan"}, a, "Example", head, c), "", "the file has more than one sheet…; sheet? …"},
+		{"hidden rows", buildWorkbook(t, head, a, b, func(f *excelize.File) error { return f.SetRowVisible("Sheet1", 2, false) }), "", "(A); B=6"},
+		{"a hidden column", buildWorkbook(t, []any{"SKU", "Stock", "Qty"}, []any{"A", 9, 5}, func(f *excelize.File) error { return f.SetColVisible("Sheet1", "B", false) }), "", "A=5"},
 		{"half of it", whole[:len(whole)/2], "", "the file cannot be read as a workbook…"},
 	})
 }

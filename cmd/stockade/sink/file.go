@@ -29,15 +29,15 @@ func (f *File) Open(context.Context) (after string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if err := lock(f.file); err != nil {
+	if err := lockFile(f.file); err != nil {
 		return "", err
 	}
-	last, end, err := lastLine(f.file)
+	last, end, err := readLastLine(f.file)
 	if err != nil {
 		return "", err
 	}
 	var e api.Event
-	if end > 0 && (json.Unmarshal(last, &e) != nil || e.Cursor == "") || end == 0 && !f.mayBegin() {
+	if end > 0 && (json.Unmarshal(last, &e) != nil || e.Cursor == "") || end == 0 && !f.startsLikeEvent() {
 		return "", fmt.Errorf("%s contains data other than Stockade events: use a different file", f.Path)
 	}
 	if err := f.file.Truncate(end); err != nil {
@@ -47,8 +47,8 @@ func (f *File) Open(context.Context) (after string, err error) {
 	return e.Cursor, err
 }
 
-// mayBegin reports whether a file without a whole line is empty, or has the beginning of an event.
-func (f *File) mayBegin() bool {
+// startsLikeEvent reports whether a file without a whole line is empty, or has the beginning of an event.
+func (f *File) startsLikeEvent() bool {
 	const begins = `{"cursor":"`
 	head := make([]byte, len(begins))
 	n, err := f.file.ReadAt(head, 0)
@@ -83,8 +83,8 @@ func (f *File) Close() error {
 	return err
 }
 
-// lastLine reads the last whole line of a file, and where it ends.
-func lastLine(f *os.File) (line []byte, end int64, err error) {
+// readLastLine reads the last whole line of a file, and where it ends.
+func readLastLine(f *os.File) (line []byte, end int64, err error) {
 	end, err = f.Seek(0, io.SeekEnd)
 	if err != nil {
 		return nil, 0, err
@@ -109,12 +109,12 @@ func lastLine(f *os.File) (line []byte, end int64, err error) {
 	return nil, 0, nil
 }
 
-// lock locks a file until it is closed; the system does that when the process ends. It fails with errTaken
+// lockFile locks a file until it is closed; the system does that when the process ends. It fails with errDestinationLocked
 // if another process has locked it.
-func lock(f *os.File) error {
+func lockFile(f *os.File) error {
 	free, err := platform.TryLock(f)
 	if err == nil && !free {
-		return errTaken
+		return errDestinationLocked
 	}
 	return err
 }

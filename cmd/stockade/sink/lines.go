@@ -7,21 +7,21 @@ import (
 )
 
 const (
-	putLines = `
+	upsertLinesSQL = `
 INSERT INTO stockade_lines (reservation, sku, quantity) SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[])
 ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity`
-	// putLinesIfKnown is like putLines, but skips reservations that were purged before the exporter's first run.
-	putLinesIfKnown = `
+	// upsertKnownLinesSQL is like upsertLinesSQL, but skips reservations that were purged before the exporter's first run.
+	upsertKnownLinesSQL = `
 INSERT INTO stockade_lines (reservation, sku, quantity)
 SELECT n.* FROM unnest($1::text[], $2::text[], $3::bigint[]) AS n (reservation, sku, quantity)
 JOIN stockade_reservations r ON r.id = n.reservation
 ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity`
-	// clearOtherLines sets the quantity of unlisted lines to 0. It does not delete them, because the exporter's role does
+	// clearOtherLinesSQL sets the quantity of unlisted lines to 0. It does not delete them, because the exporter's role does
 	// not need the DELETE privilege.
-	clearOtherLines = `
+	clearOtherLinesSQL = `
 UPDATE stockade_lines l SET quantity = 0 WHERE l.reservation = ANY($1::text[]) AND l.quantity <> 0 AND NOT EXISTS (
   SELECT FROM unnest($1::text[], $2::text[]) AS n (reservation, sku) WHERE n.reservation = l.reservation AND n.sku = l.sku)`
-	returnLines = `UPDATE stockade_lines SET quantity = quantity - $3 WHERE reservation = $1 AND sku = $2`
+	subtractReturnSQL = `UPDATE stockade_lines SET quantity = quantity - $3 WHERE reservation = $1 AND sku = $2`
 )
 
 // lineColumns contains all lines of some reservations as columns, so that one statement can write them.
@@ -48,9 +48,9 @@ func queueLines(batch *pgx.Batch, reservations map[string]*api.Reservation) {
 			changed.add(id, r.Lines)
 		}
 	}
-	batch.Queue(putLines, all.reservations, all.skus, all.quantities)
+	batch.Queue(upsertLinesSQL, all.reservations, all.skus, all.quantities)
 	if len(changed.skus) > 0 {
-		batch.Queue(clearOtherLines, changed.reservations, changed.skus)
+		batch.Queue(clearOtherLinesSQL, changed.reservations, changed.skus)
 	}
 }
 
@@ -59,11 +59,11 @@ func queueReceiptLines(batch *pgx.Batch, id string, e *api.Event) {
 	if e.Type == api.EventExchanged {
 		var lines lineColumns
 		lines.add(id, e.Data.Receipt.Lines)
-		batch.Queue(putLinesIfKnown, lines.reservations, lines.skus, lines.quantities)
-		batch.Queue(clearOtherLines, lines.reservations, lines.skus)
+		batch.Queue(upsertKnownLinesSQL, lines.reservations, lines.skus, lines.quantities)
+		batch.Queue(clearOtherLinesSQL, lines.reservations, lines.skus)
 		return
 	}
 	for _, l := range e.Data.Reservation.Lines {
-		batch.Queue(returnLines, id, l.SKU, l.Quantity)
+		batch.Queue(subtractReturnSQL, id, l.SKU, l.Quantity)
 	}
 }

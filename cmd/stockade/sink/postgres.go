@@ -27,15 +27,15 @@ type Postgres struct {
 	// Owns reports whether the id of a reservation is one of the cluster's, which it still is after a restore.
 	Owns func(ctx context.Context, id string) (bool, error)
 
-	conn      *pgx.Conn
-	moves     bool             // there is a table of movements
-	preorders bool             // and one of pre-orders
-	charset   *charmap.Charmap // nil: texts are kept as they are
+	conn              *pgx.Conn
+	hasMovementsTable bool             // there is a table of movements
+	hasPreordersTable bool             // and one of pre-orders
+	charset           *charmap.Charmap // nil: texts are kept as they are
 }
 
-// tables are made where the connection's search_path begins. Reservations stay when the cluster has
+// createTablesSQL are made where the connection's search_path begins. Reservations stay when the cluster has
 // forgotten them.
-const tables = `
+const createTablesSQL = `
 CREATE TABLE IF NOT EXISTS stockade_reservations (
   id text PRIMARY KEY, status text NOT NULL, buyer_id text NOT NULL, reference text NOT NULL,
   created_at timestamptz NOT NULL, expires_at timestamptz NOT NULL, ended_at timestamptz);
@@ -46,32 +46,32 @@ CREATE TABLE IF NOT EXISTS stockade_skus (
   version bigint NOT NULL, policy jsonb NOT NULL, created_at timestamptz NOT NULL, updated_at timestamptz NOT NULL);
 CREATE TABLE IF NOT EXISTS stockade_position (one boolean PRIMARY KEY DEFAULT true CHECK (one), cursor text NOT NULL);`
 
-// tablesThere counts the tables: a role that may not make any can still use them.
-const tablesThere = `SELECT count(*) FROM pg_tables WHERE schemaname = current_schema()
+// countTablesSQL counts the tables: a role that may not make any can still use them.
+const countTablesSQL = `SELECT count(*) FROM pg_tables WHERE schemaname = current_schema()
   AND tablename IN ('stockade_reservations', 'stockade_lines', 'stockade_skus', 'stockade_position')`
 
 // The lock is held as long as the connection, by one process for all tables of a schema. It is tried
 // again and again: a statement that waits for it would keep its snapshot, and with it all dead rows of
 // the database.
-const lockTables = `SELECT pg_try_advisory_lock(hashtext('stockade events'), hashtext(coalesce(current_schema(), '')))`
+const tryLockTablesSQL = `SELECT pg_try_advisory_lock(hashtext('stockade events'), hashtext(coalesce(current_schema(), '')))`
 
 // When this machine vanishes, the server must notice, or nobody else gets the lock. PgBouncer refuses
 // these as parameters of the connection.
-const keepAlive = `SET tcp_keepalives_idle = 10; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3`
+const setKeepAliveSQL = `SET tcp_keepalives_idle = 10; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3`
 
 const (
-	putReservations = `
+	upsertReservationsSQL = `
 INSERT INTO stockade_reservations (id, status, buyer_id, reference, created_at, expires_at, ended_at)
 SELECT * FROM unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::timestamptz[], $6::timestamptz[], $7::timestamptz[])
 ON CONFLICT (id) DO UPDATE SET status = excluded.status, buyer_id = excluded.buyer_id, reference = excluded.reference,
   expires_at = excluded.expires_at, ended_at = excluded.ended_at`
-	putSKU = `
+	upsertSKUSQL = `
 INSERT INTO stockade_skus (sku, on_hand, safety_stock, paused, version, policy, created_at, updated_at)
 VALUES ($1, $2, $3, $4, $5, $6, $7, $8)
 ON CONFLICT (sku) DO UPDATE SET on_hand = excluded.on_hand, safety_stock = excluded.safety_stock, paused = excluded.paused,
   version = excluded.version, policy = excluded.policy, created_at = excluded.created_at, updated_at = excluded.updated_at`
-	eraseBuyers = `UPDATE stockade_reservations SET buyer_id = '' WHERE buyer_id = ANY($1)`
-	putPosition = `INSERT INTO stockade_position (cursor) VALUES ($1) ON CONFLICT (one) DO UPDATE SET cursor = excluded.cursor`
+	eraseBuyersSQL  = `UPDATE stockade_reservations SET buyer_id = '' WHERE buyer_id = ANY($1)`
+	upsertCursorSQL = `INSERT INTO stockade_position (cursor) VALUES ($1) ON CONFLICT (one) DO UPDATE SET cursor = excluded.cursor`
 )
 
 // Open implements Sink.
@@ -84,25 +84,25 @@ func (p *Postgres) Open(ctx context.Context) (after string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	var locked bool
-	if err := p.conn.QueryRow(ctx, lockTables).Scan(&locked); err != nil {
+	if err := p.conn.QueryRow(ctx, tryLockTablesSQL).Scan(&locked); err != nil {
 		return "", fmt.Errorf("lock tables: %w", err)
 	}
 	if !locked {
-		return "", errTaken
+		return "", errDestinationLocked
 	}
-	var there int
-	if err := p.conn.QueryRow(ctx, tablesThere).Scan(&there); err != nil {
+	var tableCount int
+	if err := p.conn.QueryRow(ctx, countTablesSQL).Scan(&tableCount); err != nil {
 		return "", fmt.Errorf("check for tables: %w", err)
 	}
-	if there < 4 {
-		if _, err := p.conn.Exec(ctx, tables); err != nil {
+	if tableCount < 4 {
+		if _, err := p.conn.Exec(ctx, createTablesSQL); err != nil {
 			return "", fmt.Errorf("create tables: %w", err)
 		}
 	}
-	if p.moves, err = p.openNewer(ctx, "stockade_movements", movementTables); err != nil {
+	if p.hasMovementsTable, err = p.ensureOptionalTable(ctx, "stockade_movements", createMovementTablesSQL); err != nil {
 		return "", fmt.Errorf("check for table stockade_movements: %w", err)
 	}
-	if p.preorders, err = p.openNewer(ctx, "stockade_preorders", preorderTable); err != nil {
+	if p.hasPreordersTable, err = p.ensureOptionalTable(ctx, "stockade_preorders", createPreorderTableSQL); err != nil {
 		return "", fmt.Errorf("check for table stockade_preorders: %w", err)
 	}
 	if err := p.checkCluster(ctx); err != nil {
@@ -149,7 +149,7 @@ func (p *Postgres) connect(ctx context.Context) error {
 		config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 	}
 	config.RuntimeParams["client_encoding"] = "UTF8" // else it is that of the database
-	config.AfterConnect = func(ctx context.Context, c *pgconn.PgConn) error { return c.Exec(ctx, keepAlive).Close() }
+	config.AfterConnect = func(ctx context.Context, c *pgconn.PgConn) error { return c.Exec(ctx, setKeepAliveSQL).Close() }
 	if p.conn, err = pgx.ConnectConfig(ctx, config); err != nil {
 		return err
 	}
@@ -175,9 +175,9 @@ func (p *Postgres) checkPooler(ctx context.Context) error {
 		return fmt.Errorf("open a second connection to the pooler: %w", err)
 	}
 	defer func() { _ = other.Close(ctx) }()
-	its, err := pid(other)
+	otherPID, err := pid(other)
 	again, err2 := pid(p.conn)
-	if err = errors.Join(err, err2); err == nil && (its == first || again != first) {
+	if err = errors.Join(err, err2); err == nil && (otherPID == first || again != first) {
 		err = errors.New("PgBouncer must use pool_mode = session for this database")
 	}
 	return err
@@ -199,19 +199,19 @@ func (p *Postgres) Close() error {
 func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) (Result, error) {
 	batch := new(pgx.Batch)
 	for i := 0; i < len(events) && p.charset != nil; i++ {
-		p.spell(&events[i].Data)
+		p.escapeSKUs(&events[i].Data)
 	}
-	if err := p.queue(batch, events); err != nil {
+	if err := p.queueStateChanges(batch, events); err != nil {
 		return Result{}, err
 	}
-	if p.preorders {
+	if p.hasPreordersTable {
 		queuePreorders(batch, events)
 	}
-	batch.Queue(putPosition, after)
+	batch.Queue(upsertCursorSQL, after)
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	if err := pgx.BeginFunc(ctx, p.conn, func(tx pgx.Tx) error {
-		if p.moves {
+		if p.hasMovementsTable {
 			if err := p.queueMovements(ctx, tx, batch, events); err != nil {
 				return err
 			}
@@ -223,8 +223,8 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 	return Result{Taken: len(events)}, nil
 }
 
-// queue adds the rows that events change, each only as it is after the last of them.
-func (p *Postgres) queue(batch *pgx.Batch, events []api.Event) error {
+// queueStateChanges adds the rows that events change, each only as it is after the last of them.
+func (p *Postgres) queueStateChanges(batch *pgx.Batch, events []api.Event) error {
 	latest := make(map[string]*api.Reservation)
 	skus := make(map[string]*api.SKUSummary)
 	later := make(map[string][]*api.Event) // what has changed the lines of a sale since its last whole event
@@ -232,7 +232,7 @@ func (p *Postgres) queue(batch *pgx.Batch, events []api.Event) error {
 	for i := range events {
 		switch e := &events[i]; {
 		case e.Type == api.EventBuyerErased:
-			erased = append(erased, p.storable(e.Data.BuyerID))
+			erased = append(erased, p.replaceUnsupportedChars(e.Data.BuyerID))
 			for _, r := range latest {
 				if r.BuyerID == e.Data.BuyerID {
 					r.BuyerID = ""
@@ -250,7 +250,7 @@ func (p *Postgres) queue(batch *pgx.Batch, events []api.Event) error {
 		}
 	}
 	if len(erased) > 0 { // before what the same buyers have reserved since
-		batch.Queue(eraseBuyers, erased)
+		batch.Queue(eraseBuyersSQL, erased)
 	}
 	p.queueReservations(batch, latest)
 	for id, all := range later {
@@ -263,7 +263,7 @@ func (p *Postgres) queue(batch *pgx.Batch, events []api.Event) error {
 		if err != nil {
 			return err
 		}
-		batch.Queue(putSKU, s.SKU, s.OnHand, s.SafetyStock, s.Paused, int64(s.Version), policy, s.CreatedAt.Time(), s.UpdatedAt.Time())
+		batch.Queue(upsertSKUSQL, s.SKU, s.OnHand, s.SafetyStock, s.Paused, int64(s.Version), policy, s.CreatedAt.Time(), s.UpdatedAt.Time())
 	}
 	return nil
 }
@@ -278,11 +278,11 @@ func (p *Postgres) queueReservations(batch *pgx.Batch, all map[string]*api.Reser
 	var ended []*time.Time
 	for id, r := range all {
 		ids, statuses = append(ids, id), append(statuses, string(r.Status))
-		buyers, references = append(buyers, p.storable(r.BuyerID)), append(references, p.storable(r.Reference))
+		buyers, references = append(buyers, p.replaceUnsupportedChars(r.BuyerID)), append(references, p.replaceUnsupportedChars(r.Reference))
 		created, expires = append(created, r.CreatedAt.Time()), append(expires, r.ExpiresAt.Time())
 		ended = append(ended, optionalTime(r.EndedAt))
 	}
-	batch.Queue(putReservations, ids, statuses, buyers, references, created, expires, ended)
+	batch.Queue(upsertReservationsSQL, ids, statuses, buyers, references, created, expires, ended)
 	queueLines(batch, all)
 }
 
@@ -293,9 +293,9 @@ var charsets = map[string]*charmap.Charmap{
 	"WIN1250": charmap.Windows1250, "WIN1251": charmap.Windows1251, "WIN1252": charmap.Windows1252,
 }
 
-// spell writes the characters of SKUs that the database can't keep by their numbers, so that no two SKUs become one.
-func (p *Postgres) spell(d *api.EventData) {
-	spelled := func(sku *string) {
+// escapeSKUs writes the characters of SKUs that the database can't keep by their numbers, so that no two SKUs become one.
+func (p *Postgres) escapeSKUs(d *api.EventData) {
+	escape := func(sku *string) {
 		var b strings.Builder
 		for _, r := range *sku {
 			if _, ok := p.charset.EncodeRune(r); ok {
@@ -315,17 +315,17 @@ func (p *Postgres) spell(d *api.EventData) {
 	}
 	for _, lines := range lists {
 		for i := range lines {
-			spelled(&lines[i].SKU)
+			escape(&lines[i].SKU)
 		}
 	}
 	if d.SKU != nil {
-		spelled(&d.SKU.SKU)
-		spelled(&d.SKU.LimitGroup)
+		escape(&d.SKU.SKU)
+		escape(&d.SKU.LimitGroup)
 	}
 }
 
-// storable replaces the characters that the database can't keep. None can keep NUL.
-func (p *Postgres) storable(text string) string {
+// replaceUnsupportedChars replaces the characters that the database can't keep. None can keep NUL.
+func (p *Postgres) replaceUnsupportedChars(text string) string {
 	if p.charset == nil {
 		return strings.ReplaceAll(text, "\x00", "\uFFFD")
 	}

@@ -12,8 +12,8 @@ import (
 // can go out.
 
 const (
-	preorderTable = `CREATE TABLE IF NOT EXISTS stockade_preorders (reservation text PRIMARY KEY, ready_at timestamptz)`
-	putPreorders  = `
+	createPreorderTableSQL = `CREATE TABLE IF NOT EXISTS stockade_preorders (reservation text PRIMARY KEY, ready_at timestamptz)`
+	upsertPreordersSQL     = `
 INSERT INTO stockade_preorders (reservation, ready_at) SELECT * FROM unnest($1::text[], $2::timestamptz[])
 ON CONFLICT (reservation) DO UPDATE SET ready_at = excluded.ready_at`
 )
@@ -37,7 +37,7 @@ func queuePreorders(batch *pgx.Batch, events []api.Event) {
 	for id, at := range all {
 		ids, ready = append(ids, id), append(ready, optionalTime(at))
 	}
-	batch.Queue(putPreorders, ids, ready)
+	batch.Queue(upsertPreordersSQL, ids, ready)
 }
 
 // optionalTime is NULL for none.

@@ -20,14 +20,14 @@ import (
 	"stockade/router/client"
 )
 
-// stream is a cluster that has told of some events: event n has the cursor "c<n>".
-type stream struct {
-	events []api.Event
-	first  int // older ones are not kept any more
+// fakeStream is a cluster that has told of some events: event n has the cursor "c<n>".
+type fakeStream struct {
+	events        []api.Event
+	firstRetained int // older ones are not kept any more
 }
 
-func newStream(n int) *stream {
-	s := new(stream)
+func newFakeStream(n int) *fakeStream {
+	s := new(fakeStream)
 	for i := range n {
 		s.events = append(s.events, api.Event{
 			Cursor: "c" + strconv.Itoa(i+1), ID: fmt.Sprintf("0-%d-0", i), Type: api.EventReserved, Timestamp: api.TimeOf(time.Now()),
@@ -37,14 +37,14 @@ func newStream(n int) *stream {
 	return s
 }
 
-func (s *stream) read(ctx context.Context, after string) iter.Seq2[api.Event, error] {
+func (s *fakeStream) read(ctx context.Context, after string) iter.Seq2[api.Event, error] {
 	return func(yield func(api.Event, error) bool) {
 		next, _ := strconv.Atoi(strings.TrimPrefix(after, "c"))
-		if next < s.first && after != client.Present {
+		if next < s.firstRetained && after != client.Present {
 			yield(api.Event{}, client.EventsCompacted)
 			return
 		}
-		for _, e := range s.events[max(next, s.first):] {
+		for _, e := range s.events[max(next, s.firstRetained):] {
 			if !yield(e, nil) {
 				return
 			}
@@ -57,16 +57,16 @@ func (s *stream) read(ctx context.Context, after string) iter.Seq2[api.Event, er
 	}
 }
 
-func (s *stream) end() string { return "c" + strconv.Itoa(len(s.events)) }
+func (s *fakeStream) end() string { return "c" + strconv.Itoa(len(s.events)) }
 
-// until is a sink that calls done when it has everything.
-type until struct {
+// notifyingSink is a sink that calls done when it has everything.
+type notifyingSink struct {
 	Sink
 	end  string
 	done func()
 }
 
-func (u until) Write(ctx context.Context, events []api.Event, after string) (Result, error) {
+func (u notifyingSink) Write(ctx context.Context, events []api.Event, after string) (Result, error) {
 	result, err := u.Sink.Write(ctx, events, after)
 	if err == nil && after == u.end && result.Retry.IsZero() {
 		u.done()
@@ -74,12 +74,12 @@ func (u until) Write(ctx context.Context, events []api.Event, after string) (Res
 	return result, err
 }
 
-// flow brings the events of a stream to a sink.
-func flow(t *testing.T, s *stream, to Sink) {
+// exportAll brings the events of a stream to a sink.
+func exportAll(t *testing.T, s *fakeStream, to Sink) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	w := &Worker{Events: s.read, Sink: until{to, s.end(), cancel}, Log: slog.New(slog.DiscardHandler)}
+	w := &Worker{Events: s.read, Sink: notifyingSink{to, s.end(), cancel}, Log: slog.New(slog.DiscardHandler)}
 	if err := w.Run(ctx); err != nil {
 		t.Error(err)
 	}
@@ -88,17 +88,17 @@ func flow(t *testing.T, s *stream, to Sink) {
 // TestFileHasEachEventOnce: the sink goes on behind the last whole line, also when some are not kept.
 func TestFileHasEachEventOnce(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "events")
-	flow(t, newStream(5), &File{Path: path})
+	exportAll(t, newFakeStream(5), &File{Path: path})
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	f.Write([]byte(`{"cursor":"c6","id":"0-`)) // killed while it wrote
 	f.Close()
-	flow(t, newStream(9), &File{Path: path})
-	s := newStream(15)
-	s.first = 12
-	flow(t, s, &File{Path: path})
+	exportAll(t, newFakeStream(9), &File{Path: path})
+	s := newFakeStream(15)
+	s.firstRetained = 12
+	exportAll(t, s, &File{Path: path})
 
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -117,8 +117,8 @@ func TestFileHasEachEventOnce(t *testing.T) {
 	}
 }
 
-// TestFileOfSomethingElse stays as it is, however it ends.
-func TestFileOfSomethingElse(t *testing.T) {
+// TestUnrelatedFileIsNotChanged stays as it is, however it ends.
+func TestUnrelatedFileIsNotChanged(t *testing.T) {
 	for _, text := range []string{"milk", "milk\nbread", "milk\n", `{"name":"milk"}`} {
 		path := filepath.Join(t.TempDir(), "list")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -133,22 +133,22 @@ func TestFileOfSomethingElse(t *testing.T) {
 	}
 }
 
-// broken is a sink that can't be reached at first.
-type broken struct {
+// flakySink is a sink that can't be reached at first.
+type flakySink struct {
 	File
 	fails int
 }
 
-func (b *broken) Open(ctx context.Context) (string, error) {
+func (b *flakySink) Open(ctx context.Context) (string, error) {
 	if b.fails--; b.fails >= 0 {
 		return "", errors.New("out of order")
 	}
 	return b.File.Open(ctx)
 }
 
-func TestWorkerTriesAgain(t *testing.T) {
-	b := &broken{File{Path: filepath.Join(t.TempDir(), "events")}, 2}
-	flow(t, newStream(3), b)
+func TestWorkerRetriesOpen(t *testing.T) {
+	b := &flakySink{File{Path: filepath.Join(t.TempDir(), "events")}, 2}
+	exportAll(t, newFakeStream(3), b)
 	if text, err := os.ReadFile(b.Path); err != nil || bytes.Count(text, []byte("\n")) != 3 {
 		t.Errorf("%v: %s", err, text)
 	}

@@ -25,22 +25,22 @@ import (
 const (
 	// webhookTimeout is how long a receiver may take to answer.
 	webhookTimeout = 20 * time.Second
-	// webhookLanes is how many events are under way at once, of different reservations.
-	webhookLanes = 32
-	// firstRetry and longestRetry are between attempts of an event that is refused: as long as it has been
+	// maxConcurrentDeliveries is how many events are under way at once, of different reservations.
+	maxConcurrentDeliveries = 32
+	// minRetryDelay and maxRetryDelay are between attempts of an event that is refused: as long as it has been
 	// refused already.
-	firstRetry   = time.Second
-	longestRetry = 10 * time.Minute
-	// patience is how long events of a subject are retried while others are received.
-	patience = 3 * 24 * time.Hour
-	// maxWaiting is how many events may wait for a retry, about a kilobyte each.
-	maxWaiting = 1000
+	minRetryDelay = time.Second
+	maxRetryDelay = 10 * time.Minute
+	// giveUpAfter is how long events of a subject are retried while others are received.
+	giveUpAfter = 3 * 24 * time.Hour
+	// maxEventsAwaitingRetry is how many events may wait for a retry, about a kilobyte each.
+	maxEventsAwaitingRetry = 1000
 	// maxRetryAfter is the longest pause that a receiver can ask for.
 	maxRetryAfter = time.Hour
 	// secretPrefix begins a secret.
 	secretPrefix = "whsec_"
-	// maxSecret bounds the file of secrets.
-	maxSecret = 4096
+	// maxSecretsFileBytes bounds the file of secrets.
+	maxSecretsFileBytes = 4096
 )
 
 // Webhook posts each event, signed as Standard Webhooks says. Events of one reservation, or of one SKU,
@@ -54,58 +54,58 @@ type Webhook struct {
 	Secrets string // a file with a secret a line: the newest, and those that receivers may still know
 	Log     *slog.Logger
 
-	http   http.Client
-	locked *os.File
-	pace   pace
-	lanes  map[string]*lane // what is not received yet, by subject
-	// taken counts the events that were received, and waiting those of lanes that wait for a retry. Write
+	http       http.Client
+	lockedFile *os.File
+	backoff    backoff
+	queues     map[string]*subjectQueue // what is not received yet, by subject
+	// delivered counts the events that were received, and waiting those of lanes that wait for a retry. Write
 	// begins both anew.
-	taken, waiting atomic.Int64
+	delivered, awaitingRetry atomic.Int64
 }
 
-// lane has the events of one subject in their order. One goroutine posts them.
-type lane struct {
-	events  []api.Event
-	refused time.Time // since when none was received, but refused; zero: the last one was received
-	retry   time.Time // not before
-	givenUp []api.Event
+// subjectQueue has the events of one subject in their order. One goroutine posts them.
+type subjectQueue struct {
+	events       []api.Event
+	failingSince time.Time // since when none was received, but refused; zero: the last one was received
+	retryAt      time.Time // not before
+	abandoned    []api.Event
 }
 
 // Open implements Sink.
 func (h *Webhook) Open(context.Context) (after string, err error) {
 	if h.http.Transport == nil {
 		t := http.DefaultTransport.(*http.Transport).Clone()
-		t.MaxIdleConnsPerHost = webhookLanes
+		t.MaxIdleConnsPerHost = maxConcurrentDeliveries
 		h.http.Transport = t
 	}
 	h.http.Timeout = webhookTimeout
 	// To follow a redirect would turn the POST into a GET without the event, which may well be answered 200.
 	h.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	if _, err := h.keys(); err != nil {
+	if _, err := h.readSigningKeys(); err != nil {
 		return "", err
 	}
 	if info, err := os.Stat(h.State); err == nil && !info.Mode().IsRegular() { // such as /dev/null, whose place it would take
 		return "", fmt.Errorf("state file %s is not a regular file", h.State)
 	}
-	if h.locked == nil {
-		h.locked, err = os.OpenFile(h.State+".lock", os.O_RDWR|os.O_CREATE, 0o600)
+	if h.lockedFile == nil {
+		h.lockedFile, err = os.OpenFile(h.State+".lock", os.O_RDWR|os.O_CREATE, 0o600)
 	}
 	if err == nil {
-		err = lock(h.locked)
+		err = lockFile(h.lockedFile)
 	}
 	if err != nil {
 		return "", err
 	}
-	return h.load()
+	return h.loadState()
 }
 
-// keys reads the file of secrets, which may change at any time.
-func (h *Webhook) keys() (keys [][]byte, err error) {
+// readSigningKeys reads the file of secrets, which may change at any time.
+func (h *Webhook) readSigningKeys() (keys [][]byte, err error) {
 	text, err := os.ReadFile(h.Secrets)
 	if err != nil {
 		return nil, err
 	}
-	for _, secret := range strings.Fields(string(text[:min(len(text), maxSecret)])) {
+	for _, secret := range strings.Fields(string(text[:min(len(text), maxSecretsFileBytes)])) {
 		key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(secret, secretPrefix))
 		if err != nil || len(key) < 24 {
 			return nil, fmt.Errorf("%s: invalid webhook secret: expected %q followed by at least 24 base64-encoded bytes", h.Secrets, secretPrefix)
@@ -123,12 +123,12 @@ func (h *Webhook) Write(ctx context.Context, events []api.Event, after string) (
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	var posting sync.WaitGroup
-	free := make(chan struct{}, webhookLanes)
-	for _, l := range h.due(events) {
-		free <- struct{}{}
+	slots := make(chan struct{}, maxConcurrentDeliveries)
+	for _, queue := range h.enqueueAndListDue(events) {
+		slots <- struct{}{}
 		posting.Go(func() {
-			defer func() { <-free }()
-			if err := h.post(ctx, l); err != nil {
+			defer func() { <-slots }()
+			if err := h.deliverQueue(ctx, queue); err != nil {
 				stop(err)
 			}
 		})
@@ -137,70 +137,70 @@ func (h *Webhook) Write(ctx context.Context, events []api.Event, after string) (
 	if err := context.Cause(ctx); err != nil {
 		return result, err
 	}
-	var givenUp []api.Event
-	for key, l := range h.lanes {
-		givenUp, l.givenUp = append(givenUp, l.givenUp...), nil
-		if len(l.events) == 0 {
-			delete(h.lanes, key)
-		} else if result.Retry.IsZero() || l.retry.Before(result.Retry) {
-			result.Retry = l.retry
+	var abandoned []api.Event
+	for key, queue := range h.queues {
+		abandoned, queue.abandoned = append(abandoned, queue.abandoned...), nil
+		if len(queue.events) == 0 {
+			delete(h.queues, key)
+		} else if result.Retry.IsZero() || queue.retryAt.Before(result.Retry) {
+			result.Retry = queue.retryAt
 		}
 	}
-	if err := h.keepRefused(givenUp); err != nil {
+	if err := h.saveAbandoned(abandoned); err != nil {
 		return result, err
 	}
-	result.Taken, result.GivenUp = int(h.taken.Load()), len(givenUp)
-	return result, h.keep(after)
+	result.Taken, result.GivenUp = int(h.delivered.Load()), len(abandoned)
+	return result, h.saveState(after)
 }
 
-// due adds events to their lanes, and returns the lanes that can be posted now.
-func (h *Webhook) due(events []api.Event) (due []*lane) {
-	h.taken.Store(0)
-	h.waiting.Store(0)
+// enqueueAndListDue adds events to their lanes, and returns the lanes that can be posted now.
+func (h *Webhook) enqueueAndListDue(events []api.Event) (due []*subjectQueue) {
+	h.delivered.Store(0)
+	h.awaitingRetry.Store(0)
 	now := time.Now()
-	for _, l := range h.lanes {
-		if now.Before(l.retry) {
-			h.waiting.Add(int64(len(l.events)))
+	for _, queue := range h.queues {
+		if now.Before(queue.retryAt) {
+			h.awaitingRetry.Add(int64(len(queue.events)))
 		} else {
-			due = append(due, l)
+			due = append(due, queue)
 		}
 	}
 	for i := range events {
-		if l := h.add(&events[i]); len(l.events) == 1 {
-			due = append(due, l)
+		if queue := h.enqueue(&events[i]); len(queue.events) == 1 {
+			due = append(due, queue)
 		}
 	}
 	return due
 }
 
-// add adds an event to its lane.
-func (h *Webhook) add(e *api.Event) *lane {
+// enqueue adds an event to its lane.
+func (h *Webhook) enqueue(e *api.Event) *subjectQueue {
 	if e.Type == api.EventBuyerErased {
-		h.forget(e.Data.BuyerID)
+		h.eraseBuyer(e.Data.BuyerID)
 	}
-	key := subject(e)
-	l := h.lanes[key]
-	if l == nil {
-		l = new(lane)
-		h.lanes[key] = l
+	key := orderingKey(e)
+	queue := h.queues[key]
+	if queue == nil {
+		queue = new(subjectQueue)
+		h.queues[key] = queue
 	}
-	l.events = append(l.events, *e)
-	return l
+	queue.events = append(queue.events, *e)
+	return queue
 }
 
-// forget takes a buyer out of what waits: it may be posted after the event that says that he is erased.
-func (h *Webhook) forget(buyer string) {
-	for _, l := range h.lanes {
-		for i := range l.events {
-			if r := l.events[i].Data.Reservation; r != nil && r.BuyerID == buyer {
+// eraseBuyer takes a buyer out of what waits: it may be posted after the event that says that he is erased.
+func (h *Webhook) eraseBuyer(buyer string) {
+	for _, queue := range h.queues {
+		for i := range queue.events {
+			if r := queue.events[i].Data.Reservation; r != nil && r.BuyerID == buyer {
 				r.BuyerID = ""
 			}
 		}
 	}
 }
 
-// subject is what events must be in order of.
-func subject(e *api.Event) string {
+// orderingKey is what events must be in order of.
+func orderingKey(e *api.Event) string {
 	switch d := &e.Data; {
 	case d.SKU != nil:
 		return "sku " + d.SKU.SKU
@@ -212,45 +212,45 @@ func subject(e *api.Event) string {
 	return e.Data.BuyerID
 }
 
-// post posts the events of a lane, until one is refused.
-func (h *Webhook) post(ctx context.Context, l *lane) error {
-	for len(l.events) > 0 {
-		e := &l.events[0]
-		if err := h.pace.wait(ctx); err != nil {
+// deliverQueue posts the events of a lane, until one is refused.
+func (h *Webhook) deliverQueue(ctx context.Context, queue *subjectQueue) error {
+	for len(queue.events) > 0 {
+		e := &queue.events[0]
+		if err := h.backoff.wait(ctx); err != nil {
 			return err
 		}
 		sent := time.Now()
 		err := h.send(ctx, e)
 		if err == nil {
-			h.pace.succeeded(sent)
-			h.taken.Add(1)
-			l.events, l.refused = l.events[1:], time.Time{}
+			h.backoff.recordSuccess(sent)
+			h.delivered.Add(1)
+			queue.events, queue.failingSince = queue.events[1:], time.Time{}
 			continue
 		}
-		no := (*refusal)(nil)
-		if !errors.As(err, &no) || no.status == http.StatusGone || ctx.Err() != nil {
+		failure := (*deliveryError)(nil)
+		if !errors.As(err, &failure) || failure.status == http.StatusGone || ctx.Err() != nil {
 			return err
 		}
-		h.pace.failed(sent, no.busy(), no.pause)
+		h.backoff.recordFailure(sent, failure.isOverloaded(), failure.retryAfter)
 		now := time.Now()
-		if l.refused.IsZero() {
-			l.refused = now
+		if queue.failingSince.IsZero() {
+			queue.failingSince = now
 		}
-		age := now.Sub(l.refused)
-		full := h.waiting.Load() >= maxWaiting || len(l.events) >= maxWaiting && age > longestRetry
+		age := now.Sub(queue.failingSince)
+		full := h.awaitingRetry.Load() >= maxEventsAwaitingRetry || len(queue.events) >= maxEventsAwaitingRetry && age > maxRetryDelay
 		switch {
-		case !h.pace.stopped() && (age > patience || full && !no.busy()):
-			l.events, l.givenUp = l.events[1:], append(l.givenUp, *e)
-			h.Log.Error("giving up on webhook delivery", "event", e.ID, "error", err, "kept_in", h.refusedFile())
-		case full, no.status == http.StatusTooManyRequests: // all others wait too
+		case !h.backoff.isOutage() && (age > giveUpAfter || full && !failure.isOverloaded()):
+			queue.events, queue.abandoned = queue.events[1:], append(queue.abandoned, *e)
+			h.Log.Error("giving up on webhook delivery", "event", e.ID, "error", err, "kept_in", h.abandonedFile())
+		case full, failure.status == http.StatusTooManyRequests: // all others wait too
 			h.Log.Warn("webhook is not accepting events; pausing all deliveries", "event", e.ID, "error", err)
 		default:
-			pause := jitter(min(max(age, firstRetry), longestRetry))
-			if no.busy() && h.pace.stopped() { // an outage, in which the pace spaces all requests
-				pause = jitter(firstRetry)
+			pause := jitter(min(max(age, minRetryDelay), maxRetryDelay))
+			if failure.isOverloaded() && h.backoff.isOutage() { // an outage, in which the pace spaces all requests
+				pause = jitter(minRetryDelay)
 			}
-			l.retry = now.Add(pause)
-			h.waiting.Add(int64(len(l.events)))
+			queue.retryAt = now.Add(pause)
+			h.awaitingRetry.Add(int64(len(queue.events)))
 			h.Log.Warn("webhook delivery failed; retrying", "event", e.ID, "error", err, "retry_in", pause.Round(time.Millisecond).String())
 			return nil
 		}
@@ -258,23 +258,23 @@ func (h *Webhook) post(ctx context.Context, l *lane) error {
 	return nil
 }
 
-// refusal is the reason why a delivery failed.
-type refusal struct {
-	status int           // 0: there was no answer
-	pause  time.Duration // that the receiver asked for
+// deliveryError is the reason why a delivery failed.
+type deliveryError struct {
+	status     int           // 0: there was no answer
+	retryAfter time.Duration // that the receiver asked for
 	error
 }
 
 // Unwrap tells errors.Is what it is.
-func (r *refusal) Unwrap() error { return r.error }
+func (r *deliveryError) Unwrap() error { return r.error }
 
-// busy reports whether the receiver, or what is before it, has too much to do.
-func (r *refusal) busy() bool {
+// isOverloaded reports whether the receiver, or what is before it, has too much to do.
+func (r *deliveryError) isOverloaded() bool {
 	switch r.status {
 	case 0, http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return true
 	}
-	return r.pause > 0
+	return r.retryAfter > 0
 }
 
 // send posts an event once. It fails with a refusal if that is the receiver's doing.
@@ -285,7 +285,7 @@ func (h *Webhook) send(ctx context.Context, e *api.Event) error {
 	if err != nil {
 		return err
 	}
-	keys, err := h.keys()
+	keys, err := h.readSigningKeys()
 	if err != nil {
 		return err
 	}
@@ -300,7 +300,7 @@ func (h *Webhook) send(ctx context.Context, e *api.Event) error {
 	req.Header.Set("Webhook-Signature", sign(keys, e.ID, now, body))
 	res, err := h.http.Do(req)
 	if err != nil {
-		return &refusal{error: err}
+		return &deliveryError{error: err}
 	}
 	_, _ = io.Copy(io.Discard, io.LimitReader(res.Body, 64<<10)) // so that the connection can be used again
 	_ = res.Body.Close()
@@ -309,17 +309,17 @@ func (h *Webhook) send(ctx context.Context, e *api.Event) error {
 	case res.StatusCode/100 == 2:
 		return nil
 	case res.StatusCode == http.StatusGone:
-		err = fmt.Errorf("webhook returned %s: %w", res.Status, errUnwanted)
+		err = fmt.Errorf("webhook returned %s: %w", res.Status, errDestinationGone)
 	case res.StatusCode/100 == 3 && to != "":
 		err = fmt.Errorf("webhook returned %s: redirects are not followed, so set --to to %s", res.Status, to)
 	default:
 		err = fmt.Errorf("webhook returned %s", res.Status)
 	}
-	return &refusal{res.StatusCode, retryAfter(res.Header.Get("Retry-After")), err}
+	return &deliveryError{res.StatusCode, parseRetryAfter(res.Header.Get("Retry-After")), err}
 }
 
-// retryAfter reads the header of that name: seconds, or a date.
-func retryAfter(text string) time.Duration {
+// parseRetryAfter reads the header of that name: seconds, or a date.
+func parseRetryAfter(text string) time.Duration {
 	pause := time.Duration(0)
 	if seconds, err := strconv.ParseUint(text, 10, 31); err == nil {
 		pause = time.Duration(seconds) * time.Second
@@ -342,10 +342,10 @@ func sign(keys [][]byte, id, timestamp string, body []byte) string {
 
 // Close implements Sink.
 func (h *Webhook) Close() error {
-	if h.locked == nil {
+	if h.lockedFile == nil {
 		return nil
 	}
-	err := h.locked.Close()
-	h.locked, h.lanes = nil, nil
+	err := h.lockedFile.Close()
+	h.lockedFile, h.queues = nil, nil
 	return err
 }

@@ -26,18 +26,18 @@ import (
 
 // receiver is a webhook in this process, where time is virtual. It remembers what it has received.
 type receiver struct {
-	t      *testing.T
-	dir    string
-	keys   [][]byte
-	answer func(e *api.Event, w http.ResponseWriter) // writes nothing if it takes the event; nil: it takes all
+	t       *testing.T
+	dir     string
+	keys    [][]byte
+	respond func(e *api.Event, w http.ResponseWriter) // writes nothing if it takes the event; nil: it takes all
 
-	mu    sync.Mutex
-	asked int
-	got   map[string][]string // ids of events, by reservation
+	mu       sync.Mutex
+	requests int
+	received map[string][]string // ids of events, by reservation
 }
 
 func newReceiver(t *testing.T) *receiver {
-	r := &receiver{t: t, dir: t.TempDir(), got: make(map[string][]string), keys: [][]byte{bytes.Repeat([]byte("new "), 8), bytes.Repeat([]byte("old "), 8)}}
+	r := &receiver{t: t, dir: t.TempDir(), received: make(map[string][]string), keys: [][]byte{bytes.Repeat([]byte("new "), 8), bytes.Repeat([]byte("old "), 8)}}
 	secrets := ""
 	for _, key := range r.keys {
 		secrets += secretPrefix + base64.StdEncoding.EncodeToString(key) + "\n"
@@ -48,8 +48,8 @@ func newReceiver(t *testing.T) *receiver {
 	return r
 }
 
-// hook is a new process that posts to the receiver.
-func (r *receiver) hook() *Webhook {
+// newWebhook is a new process that posts to the receiver.
+func (r *receiver) newWebhook() *Webhook {
 	return &Webhook{
 		URL: "http://shop/stock", State: filepath.Join(r.dir, "state"), Secrets: filepath.Join(r.dir, "secrets"),
 		Log: slog.New(slog.DiscardHandler), http: http.Client{Transport: r},
@@ -61,7 +61,7 @@ func (r *receiver) RoundTrip(req *http.Request) (*http.Response, error) {
 	time.Sleep(time.Millisecond) // others are sent meanwhile
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.asked++
+	r.requests++
 	w := httptest.NewRecorder()
 	if req.Method != http.MethodPost {
 		return w.Result(), nil // as pages for people do
@@ -73,20 +73,20 @@ func (r *receiver) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil || id != e.ID || e.Cursor != "" || sign(r.keys, id, req.Header.Get("webhook-timestamp"), body) != req.Header.Get("webhook-signature") {
 		r.t.Errorf("%v: %v %s", err, req.Header, body)
 	}
-	if r.answer != nil {
-		r.answer(&e, w)
+	if r.respond != nil {
+		r.respond(&e, w)
 	}
 	if w.Code == http.StatusOK {
-		r.got[subject(&e)] = append(r.got[subject(&e)], id)
+		r.received[orderingKey(&e)] = append(r.received[orderingKey(&e)], id)
 	}
 	return w.Result(), nil
 }
 
-// has compares what was received.
-func (r *receiver) has(want ...string) {
+// expectReceived compares what was received.
+func (r *receiver) expectReceived(want ...string) {
 	r.t.Helper()
 	for i, want := range want {
-		if all := r.got["r"+strconv.Itoa(i)]; strings.Join(all, " ") != want {
+		if all := r.received["r"+strconv.Itoa(i)]; strings.Join(all, " ") != want {
 			r.t.Errorf("r%d got %v", i, all)
 		}
 	}
@@ -97,23 +97,23 @@ func (r *receiver) has(want ...string) {
 func TestWebhook(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		r := newReceiver(t)
-		r.answer = func(_ *api.Event, w http.ResponseWriter) {
-			if r.asked%4 == 0 {
+		r.respond = func(_ *api.Event, w http.ResponseWriter) {
+			if r.requests%4 == 0 {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
 		}
-		flow(t, newStream(6), r.hook())
-		flow(t, newStream(12), r.hook())
-		r.has("0-0-0 0-3-0 0-6-0 0-9-0", "0-1-0 0-4-0 0-7-0 0-10-0", "0-2-0 0-5-0 0-8-0 0-11-0")
+		exportAll(t, newFakeStream(6), r.newWebhook())
+		exportAll(t, newFakeStream(12), r.newWebhook())
+		r.expectReceived("0-0-0 0-3-0 0-6-0 0-9-0", "0-1-0 0-4-0 0-7-0 0-10-0", "0-2-0 0-5-0 0-8-0 0-11-0")
 	})
 }
 
-// TestRefusedEventWaits: an event that the receiver refuses stops only those of its reservation, also
+// TestRejectedEventIsRetried: an event that the receiver refuses stops only those of its reservation, also
 // across a restart, and comes as soon as the receiver takes it. A redirect is a refusal.
-func TestRefusedEventWaits(t *testing.T) {
+func TestRejectedEventIsRetried(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		r := newReceiver(t)
-		r.answer = func(e *api.Event, w http.ResponseWriter) {
+		r.respond = func(e *api.Event, w http.ResponseWriter) {
 			switch e.ID {
 			case "0-1-0":
 				w.WriteHeader(http.StatusBadRequest)
@@ -123,7 +123,7 @@ func TestRefusedEventWaits(t *testing.T) {
 			}
 		}
 		for _, n := range []int{6, 9} {
-			s, h := newStream(n), r.hook()
+			s, h := newFakeStream(n), r.newWebhook()
 			after, err := h.Open(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -134,26 +134,26 @@ func TestRefusedEventWaits(t *testing.T) {
 			}
 			h.Close()
 		}
-		r.has("0-0-0", "", "0-2-0 0-5-0 0-8-0")
-		r.answer = nil
-		flow(t, newStream(9), r.hook())
-		r.has("0-0-0 0-3-0 0-6-0", "0-1-0 0-4-0 0-7-0", "0-2-0 0-5-0 0-8-0")
+		r.expectReceived("0-0-0", "", "0-2-0 0-5-0 0-8-0")
+		r.respond = nil
+		exportAll(t, newFakeStream(9), r.newWebhook())
+		r.expectReceived("0-0-0 0-3-0 0-6-0", "0-1-0 0-4-0 0-7-0", "0-2-0 0-5-0 0-8-0")
 	})
 }
 
 // TestErasedBuyer: what waits is posted without a buyer who was erased meanwhile. Events without a reservation arrive too.
 func TestErasedBuyer(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		r, s := newReceiver(t), newStream(3)
+		r, s := newReceiver(t), newFakeStream(3)
 		s.events[0].Data.Reservation.BuyerID = "ann"
 		s.events[1].Type, s.events[1].Data = api.EventShippedLate, api.EventData{Receipt: &api.Receipt{ID: "r1"}}
 		s.events[2].Type, s.events[2].Data = api.EventBuyerErased, api.EventData{BuyerID: "ann"}
-		r.answer = func(e *api.Event, w http.ResponseWriter) {
+		r.respond = func(e *api.Event, w http.ResponseWriter) {
 			if e.Type != api.EventShippedLate {
 				w.WriteHeader(http.StatusBadRequest)
 			}
 		}
-		h := r.hook()
+		h := r.newWebhook()
 		if _, err := h.Open(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -161,59 +161,59 @@ func TestErasedBuyer(t *testing.T) {
 			t.Fatal(err)
 		}
 		h.Close()
-		r.answer = func(e *api.Event, _ http.ResponseWriter) {
+		r.respond = func(e *api.Event, _ http.ResponseWriter) {
 			if e.Data.Reservation != nil && e.Data.Reservation.BuyerID != "" {
 				t.Errorf("%s names her", e.Type)
 			}
 		}
-		flow(t, s, r.hook())
-		r.has("0-0-0", "0-1-0")
-		if len(r.got["ann"]) != 1 {
-			t.Errorf("received: %v", r.got)
+		exportAll(t, s, r.newWebhook())
+		r.expectReceived("0-0-0", "0-1-0")
+		if len(r.received["ann"]) != 1 {
+			t.Errorf("received: %v", r.received)
 		}
 	})
 }
 
-// many is a stream with a reservation for each event.
-func many(n int) *stream {
-	s := newStream(n)
+// streamWithDistinctReservations is a stream with a reservation for each event.
+func streamWithDistinctReservations(n int) *fakeStream {
+	s := newFakeStream(n)
 	for i := range s.events {
 		s.events[i].Data.Reservation.ID = "r" + strconv.Itoa(i)
 	}
 	return s
 }
 
-// TestManyRefusedEvents: when too many wait, further ones are given up, and others still arrive. What was
+// TestManyRejectedEvents: when too many wait, further ones are given up, and others still arrive. What was
 // given up can be added to the state.
-func TestManyRefusedEvents(t *testing.T) {
+func TestManyRejectedEvents(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		const n = 2*maxWaiting + 400
-		r, s := newReceiver(t), many(n)
-		r.answer = func(e *api.Event, w http.ResponseWriter) {
+		const n = 2*maxEventsAwaitingRetry + 400
+		r, s := newReceiver(t), streamWithDistinctReservations(n)
+		r.respond = func(e *api.Event, w http.ResponseWriter) {
 			if id := e.Data.Reservation.ID; (id[len(id)-1]-'0')%2 == 1 {
 				w.WriteHeader(http.StatusUnprocessableEntity)
 			}
 		}
-		h := r.hook()
+		h := r.newWebhook()
 		if _, err := h.Open(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		result, err := h.Write(t.Context(), s.events, s.end())
-		if err != nil || result.Taken != n/2 || result.GivenUp == 0 || result.GivenUp > n/2-maxWaiting || len(r.got) != n/2 {
-			t.Fatalf("%+v, %v: %d of %d were received", result, err, len(r.got), n)
+		if err != nil || result.Taken != n/2 || result.GivenUp == 0 || result.GivenUp > n/2-maxEventsAwaitingRetry || len(r.received) != n/2 {
+			t.Fatalf("%+v, %v: %d of %d were received", result, err, len(r.received), n)
 		}
 		h.Close()
-		refused, err := os.ReadFile(h.refusedFile())
+		refused, err := os.ReadFile(h.abandonedFile())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := writeFile(h.State, os.O_APPEND, refused); err != nil {
+		if err := writeAndSync(h.State, os.O_APPEND, refused); err != nil {
 			t.Fatal(err)
 		}
-		r.answer = nil
-		flow(t, s, r.hook())
-		if len(r.got) != n {
-			t.Errorf("%d of %d were received", len(r.got), n)
+		r.respond = nil
+		exportAll(t, s, r.newWebhook())
+		if len(r.received) != n {
+			t.Errorf("%d of %d were received", len(r.received), n)
 		}
 	})
 }
@@ -222,17 +222,17 @@ func TestManyRefusedEvents(t *testing.T) {
 // events.
 func TestReceiverIsDown(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		const n, hours = maxWaiting + 200, 2
+		const n, hours = maxEventsAwaitingRetry + 200, 2
 		r, down, asked := newReceiver(t), time.Now().Add(hours*time.Hour), 0
-		r.answer = func(_ *api.Event, w http.ResponseWriter) {
+		r.respond = func(_ *api.Event, w http.ResponseWriter) {
 			if time.Now().Before(down) {
 				w.WriteHeader(http.StatusInternalServerError)
 				asked++
 			}
 		}
-		flow(t, many(n), r.hook())
-		if len(r.got) != n || time.Since(down) > 2*longestRetry || asked > hours*500 {
-			t.Errorf("%d events came, %s after it worked again; meanwhile it was asked %d times", len(r.got), time.Since(down), asked)
+		exportAll(t, streamWithDistinctReservations(n), r.newWebhook())
+		if len(r.received) != n || time.Since(down) > 2*maxRetryDelay || asked > hours*500 {
+			t.Errorf("%d events came, %s after it worked again; meanwhile it was asked %d times", len(r.received), time.Since(down), asked)
 		}
 	})
 }
@@ -240,29 +240,29 @@ func TestReceiverIsDown(t *testing.T) {
 // TestReceiverRestarts: many requests that fail at the same moment are one failure, so a receiver that was
 // away for a second has everything soon after. After a longer time no event waits for longer than all do.
 func TestReceiverRestarts(t *testing.T) {
-	for away, within := range map[time.Duration]time.Duration{time.Second: 3 * time.Second, time.Hour: 2 * longestPause} {
+	for away, within := range map[time.Duration]time.Duration{time.Second: 3 * time.Second, time.Hour: 2 * maxBackoff} {
 		simtime.Test(t, func(t *testing.T) {
 			const n = 100
 			r, down := newReceiver(t), time.Now().Add(away)
-			r.answer = func(_ *api.Event, w http.ResponseWriter) {
+			r.respond = func(_ *api.Event, w http.ResponseWriter) {
 				if time.Now().Before(down) {
 					w.WriteHeader(http.StatusBadGateway)
 				}
 			}
-			flow(t, many(n), r.hook())
-			if len(r.got) != n || time.Since(down) > within {
-				t.Errorf("%d events came, %s after it worked again", len(r.got), time.Since(down))
+			exportAll(t, streamWithDistinctReservations(n), r.newWebhook())
+			if len(r.received) != n || time.Since(down) > within {
+				t.Errorf("%d events came, %s after it worked again", len(r.received), time.Since(down))
 			}
 		})
 	}
 }
 
-// TestReceiverWantsAPause: nothing is sent before the time that the receiver names, in either form.
-func TestReceiverWantsAPause(t *testing.T) {
+// TestRetryAfterIsRespected: nothing is sent before the time that the receiver names, in either form.
+func TestRetryAfterIsRespected(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		r, began := newReceiver(t), time.Now()
-		r.answer = func(_ *api.Event, w http.ResponseWriter) {
-			switch r.asked {
+		r.respond = func(_ *api.Event, w http.ResponseWriter) {
+			switch r.requests {
 			case 1:
 				w.Header().Set("Retry-After", "60")
 				w.WriteHeader(http.StatusTooManyRequests)
@@ -278,21 +278,21 @@ func TestReceiverWantsAPause(t *testing.T) {
 				}
 			}
 		}
-		flow(t, newStream(1), r.hook())
-		r.has("0-0-0")
+		exportAll(t, newFakeStream(1), r.newWebhook())
+		r.expectReceived("0-0-0")
 	})
 }
 
-// TestGone: a receiver that answers 410 gets nothing more than was under way: an event of each reservation.
-func TestGone(t *testing.T) {
+// TestStatusGoneStopsExport: a receiver that answers 410 gets nothing more than was under way: an event of each reservation.
+func TestStatusGoneStopsExport(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		r := newReceiver(t)
-		r.answer = func(_ *api.Event, w http.ResponseWriter) { w.WriteHeader(http.StatusGone) }
-		w := &Worker{Events: newStream(99).read, Sink: r.hook(), Log: slog.New(slog.DiscardHandler)}
+		r.respond = func(_ *api.Event, w http.ResponseWriter) { w.WriteHeader(http.StatusGone) }
+		w := &Worker{Events: newFakeStream(99).read, Sink: r.newWebhook(), Log: slog.New(slog.DiscardHandler)}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		if err := w.Run(ctx); !errors.Is(err, errUnwanted) || r.asked > 3 {
-			t.Errorf("%v after %d requests", err, r.asked)
+		if err := w.Run(ctx); !errors.Is(err, errDestinationGone) || r.requests > 3 {
+			t.Errorf("%v after %d requests", err, r.requests)
 		}
 	})
 }
@@ -309,11 +309,11 @@ func TestConnectionsAreReused(t *testing.T) {
 	}
 	server.Start()
 	defer server.Close()
-	h := r.hook()
+	h := r.newWebhook()
 	h.URL, h.http.Transport = server.URL, nil
-	flow(t, many(20*webhookLanes), h)
-	if n := connections.Load(); n > 2*webhookLanes {
-		t.Errorf("%d connections for %d events", n, 20*webhookLanes)
+	exportAll(t, streamWithDistinctReservations(20*maxConcurrentDeliveries), h)
+	if n := connections.Load(); n > 2*maxConcurrentDeliveries {
+		t.Errorf("%d connections for %d events", n, 20*maxConcurrentDeliveries)
 	}
 }
 
@@ -330,7 +330,7 @@ func TestSignature(t *testing.T) {
 
 // TestStateNeedsAFile: the state would take the place of /dev/null.
 func TestStateNeedsAFile(t *testing.T) {
-	h := newReceiver(t).hook()
+	h := newReceiver(t).newWebhook()
 	if err := os.Symlink(os.DevNull, h.State); err != nil {
 		t.Fatal(err)
 	}

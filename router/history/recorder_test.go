@@ -13,13 +13,13 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// shelf is a node with the events of one shard.
-type shelf struct {
+// eventLogNode is a node with the events of one shard.
+type eventLogNode struct {
 	shardrpc.Node
 	*events.Log
 }
 
-func (s shelf) Events(_ context.Context, q shardrpc.EventsRequest, take func([]byte) error) (shardrpc.EventsAnswer, error) {
+func (s eventLogNode) Events(_ context.Context, q shardrpc.EventsRequest, take func([]byte) error) (shardrpc.EventsAnswer, error) {
 	entries, next, err := s.From(q.From)
 	if err == nil {
 		err = take(entries)
@@ -27,7 +27,7 @@ func (s shelf) Events(_ context.Context, q shardrpc.EventsRequest, take func([]b
 	return shardrpc.EventsAnswer{Next: next}, err
 }
 
-func (s shelf) Buckets(context.Context, shardrpc.BucketsRequest) ([]shardrpc.BucketAnswer, error) {
+func (s eventLogNode) Buckets(context.Context, shardrpc.BucketsRequest) ([]shardrpc.BucketAnswer, error) {
 	return nil, nil // another node leads it
 }
 
@@ -61,18 +61,18 @@ func sellOneOfEach(t *testing.T, skus int) *events.Log {
 	return sold
 }
 
-// TestCatalogue stops a node behind which more has been sold than is kept at once. The next start counts the rest.
-func TestCatalogue(t *testing.T) {
-	const most, skus = 10_000, 13_000
+// TestRestartCountsRemainingEvents stops a node behind which more has been sold than is kept at once. The next start counts the rest.
+func TestRestartCountsRemainingEvents(t *testing.T) {
+	const rowLimit, skus = 10_000, 13_000
 	s, sold := openStore(t, t.TempDir()), sellOneOfEach(t, skus)
 	defer s.Close()
 	stop := make(chan struct{})
 	close(stop)
-	for _, want := range []int{most, skus, skus} {
+	for _, want := range []int{rowLimit, skus, skus} {
 		r := NewRecorder(Config{
-			Shards: 1, Node: shelf{Log: sold}, Store: s, Log: slog.Default(), Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil },
+			Shards: 1, Node: eventLogNode{Log: sold}, Store: s, Log: slog.Default(), Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil },
 		})
-		r.most = most
+		r.maxUnitRows = rowLimit
 		r.Run(stop)
 		counted := int64(0)
 		for i := range skus {
@@ -90,22 +90,22 @@ func TestCatalogue(t *testing.T) {
 	}
 }
 
-// TestUntilNow asks for a sale of just now: nobody has to wait until it is written in its turn.
-func TestUntilNow(t *testing.T) {
+// TestQueryIncludesUnflushedCounts asks for a sale of just now: nobody has to wait until it is written in its turn.
+func TestQueryIncludesUnflushedCounts(t *testing.T) {
 	s := openStore(t, t.TempDir())
 	defer s.Close()
-	nodes := map[shardrpc.NodeID]shardrpc.Node{"n1": strict{Store: s}}
+	nodes := map[shardrpc.NodeID]shardrpc.Node{"n1": sizeLimitedNode{Store: s}}
 	r := NewRecorder(Config{
-		Self: "n1", Shards: 1, Node: shelf{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(), Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes },
+		Self: "n1", Shards: 1, Node: eventLogNode{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(), Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes },
 	})
 	stop := make(chan struct{})
 	go r.Run(stop)
 	defer r.Wait()
 	defer close(stop)
 	r.Answered("c-1", "ok", time.Now())
-	rows, silent := r.Rows(t.Context(), Span{SKU: "c-1", To: 1 << 40})
-	if len(silent) > 0 || len(rows["0"]) != 1 || rows["0"][0].Held != 1 || len(rows["n1"]) != 1 {
-		t.Errorf("%+v, silent are %v", rows, silent)
+	rows, unreachable := r.Rows(t.Context(), Span{SKU: "c-1", To: 1 << 40})
+	if len(unreachable) > 0 || len(rows["0"]) != 1 || rows["0"][0].Held != 1 || len(rows["n1"]) != 1 {
+		t.Errorf("%+v, silent are %v", rows, unreachable)
 	}
 }
 
@@ -114,7 +114,7 @@ func TestSalesBeforeTheFirstRead(t *testing.T) {
 	s := openStore(t, t.TempDir())
 	defer s.Close()
 	r := NewRecorder(Config{
-		Shards: 1, Node: shelf{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(),
+		Shards: 1, Node: eventLogNode{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(),
 		Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil },
 	})
 	stop := make(chan struct{})

@@ -13,16 +13,16 @@ type Use struct {
 	From string `json:"from"`
 }
 
-var usesBucket = []byte("uses")
+var tokenUsesBucket = []byte("uses")
 
 // Used notes that a token was sent.
 func (r *Recorder) Used(token string, u Use) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.uses == nil {
-		r.uses = make(map[string]Use)
+	if r.tokenUses == nil {
+		r.tokenUses = make(map[string]Use)
 	}
-	r.uses[token] = u
+	r.tokenUses[token] = u
 }
 
 // Uses asks all nodes when each token was sent last.
@@ -30,8 +30,8 @@ func (r *Recorder) Uses(ctx context.Context) map[string]Use {
 	if r == nil {
 		return nil
 	}
-	r.tell(r.take())
-	all, _ := r.ask(ctx, question{Uses: true})
+	r.sendBatch(r.takeBatch())
+	all, _ := r.queryAllNodes(ctx, request{Uses: true})
 	last := make(map[string]Use)
 	for i := range all {
 		for token, u := range all[i].Uses {
@@ -43,11 +43,11 @@ func (r *Recorder) Uses(ctx context.Context) map[string]Use {
 	return last
 }
 
-func keepUses(tx *bbolt.Tx, uses map[string]Use) error {
-	b, err := tx.CreateBucketIfNotExists(usesBucket)
+func putTokenUses(tx *bbolt.Tx, uses map[string]Use) error {
+	b, err := tx.CreateBucketIfNotExists(tokenUsesBucket)
 	for token, u := range uses {
-		var had Use
-		if err == nil && (json.Unmarshal(b.Get([]byte(token)), &had) != nil || had.At < u.At) {
+		var stored Use
+		if err == nil && (json.Unmarshal(b.Get([]byte(token)), &stored) != nil || stored.At < u.At) {
 			text, _ := json.Marshal(u) // a number and a text
 			err = b.Put([]byte(token), text)
 		}
@@ -55,10 +55,10 @@ func keepUses(tx *bbolt.Tx, uses map[string]Use) error {
 	return err
 }
 
-func (s *Store) uses() (all map[string]Use, err error) {
+func (s *Store) readTokenUses() (all map[string]Use, err error) {
 	all = make(map[string]Use)
 	return all, s.view(func(tx *bbolt.Tx) error {
-		b := tx.Bucket(usesBucket)
+		b := tx.Bucket(tokenUsesBucket)
 		if b == nil {
 			return nil
 		}

@@ -12,20 +12,20 @@ import (
 )
 
 // Levels asks all nodes what became of a SKU within a time. now is what there is of it at present.
-func (r *Recorder) Levels(ctx context.Context, span Span, now api.SKU) (data []api.HistoryRow, silent []string) {
-	rows, silent := r.Rows(ctx, span)
-	unseen := func(b api.Bucket) bool {
+func (r *Recorder) Levels(ctx context.Context, span Span, now api.SKU) (data []api.HistoryRow, unreachable []string) {
+	rows, unreachable := r.Rows(ctx, span)
+	lacksStockReading := func(b api.Bucket) bool {
 		return !slices.ContainsFunc(rows[strconv.Itoa(b.Shard)], func(r Row) bool { return r.Stock != nil })
 	}
-	if end := time.Now().Unix() + 1; span.To < end && slices.ContainsFunc(now.Buckets, unseen) {
+	if end := time.Now().Unix() + 1; span.To < end && slices.ContainsFunc(now.Buckets, lacksStockReading) {
 		later, _ := r.Rows(ctx, Span{SKU: span.SKU, From: span.To, To: end, Step: time.Hour, Kept: span.Kept})
-		now = rewound(now, later)
+		now = rewindSKU(now, later)
 	}
-	return Of(rows, &now), silent
+	return Of(rows, &now), unreachable
 }
 
-// rewound is a SKU before some rows that reach up to the present.
-func rewound(now api.SKU, later map[string][]Row) api.SKU {
+// rewindSKU is a SKU before some rows that reach up to the present.
+func rewindSKU(now api.SKU, later map[string][]Row) api.SKU {
 	now.Buckets = slices.Clone(now.Buckets)
 	for i := range now.Buckets {
 		b := &now.Buckets[i]
@@ -41,40 +41,40 @@ func rewound(now api.SKU, later map[string][]Row) api.SKU {
 // Of combines the rows of all sources into one time series with stock levels. now is the SKU's current state. The series
 // includes the rows that have only stock movements.
 func Of(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
-	at, came := make(map[int64]*api.HistoryRow), make(map[int64]int64)
+	byTime, onHandChanges := make(map[int64]*api.HistoryRow), make(map[int64]int64)
 	for _, series := range rows {
 		for i := range series {
 			r := &series[i]
-			sum := at[r.At]
+			sum := byTime[r.At]
 			if sum == nil {
 				sum = &api.HistoryRow{At: api.Time(r.At * 1000), Answers: make(map[string]int64)}
-				at[r.At] = sum
+				byTime[r.At] = sum
 			}
 			sum.Held, sum.Sold, sum.Freed = sum.Held+r.Held, sum.Sold+r.Sold, sum.Freed+r.Freed
 			sum.Returned += r.Returned
-			came[r.At] += r.Came
+			onHandChanges[r.At] += r.Came
 			for code, n := range r.Answers {
 				sum.Answers[code] += n
 			}
 		}
 	}
-	times := slices.Sorted(maps.Keys(at))
+	times := slices.Sorted(maps.Keys(byTime))
 	for _, b := range now.Buckets {
 		series := rows[strconv.Itoa(b.Shard)]
-		s := before(series, Stock{Held: b.Reserved, Sold: b.Committed})
+		s := stockBeforeRows(series, Stock{Held: b.Reserved, Sold: b.Committed})
 		for _, t := range times {
 			if len(series) > 0 && series[0].At == t {
-				s.follow(&series[0])
+				s.advance(&series[0])
 				series = series[1:]
 			}
-			at[t].Reserved, at[t].Committed, at[t].OnHand = at[t].Reserved+s.Held, at[t].Committed+s.Sold, max(at[t].OnHand, s.OnHand)
+			byTime[t].Reserved, byTime[t].Committed, byTime[t].OnHand = byTime[t].Reserved+s.Held, byTime[t].Committed+s.Sold, max(byTime[t].OnHand, s.OnHand)
 		}
 	}
 	onHand := now.OnHand + now.Short // where no leader has looked, it is what came later, less what came in between
 	for _, t := range slices.Backward(times) {
-		r := at[t]
+		r := byTime[t]
 		r.OnHand = cmp.Or(r.OnHand, max(0, onHand))
-		r.Available, onHand = max(0, r.OnHand+now.BackorderLimit-r.Reserved-r.Committed-now.SafetyStock), r.OnHand-came[t]
+		r.Available, onHand = max(0, r.OnHand+now.BackorderLimit-r.Reserved-r.Committed-now.SafetyStock), r.OnHand-onHandChanges[t]
 		data = append(data, *r)
 	}
 	slices.Reverse(data)
@@ -108,28 +108,28 @@ func Sum(rows []api.HistoryRow, step time.Duration) []api.HistoryRow {
 	return slices.DeleteFunc(sums, func(r api.HistoryRow) bool { return !HasSales(r) })
 }
 
-// before is what a shard had before its first row: what it had at the first look, less what had happened until then.
+// stockBeforeRows is what a shard had before its first row: what it had at the first look, less what had happened until then.
 // now is what it has at present, if nothing has happened since.
-func before(series []Row, now Stock) Stock {
+func stockBeforeRows(series []Row, now Stock) Stock {
 	var since Stock
-	var came int64
+	var onHandChange int64
 	for i := range series {
 		since.Held += series[i].reservedChange()
 		since.Sold += series[i].committedChange()
-		came += series[i].Came
+		onHandChange += series[i].Came
 		if s := series[i].Stock; s != nil {
 			now = *s
 			break
 		}
 	}
 	if now.OnHand != 0 {
-		now.OnHand = max(0, now.OnHand-came)
+		now.OnHand = max(0, now.OnHand-onHandChange)
 	}
 	return Stock{OnHand: now.OnHand, Held: max(0, now.Held-since.Held), Sold: max(0, now.Sold-since.Sold)}
 }
 
-// follow advances the stock to the end of a row. An OnHand of zero may mean that the value is unknown.
-func (s *Stock) follow(r *Row) {
+// advance advances the stock to the end of a row. An OnHand of zero may mean that the value is unknown.
+func (s *Stock) advance(r *Row) {
 	if s.OnHand != 0 {
 		s.OnHand = max(0, s.OnHand+r.Came)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// question is what nodes and routers ask a Store: to keep something, or what it knows.
-type question struct {
+// request is what nodes and routers ask a Store: to keep something, or what it knows.
+type request struct {
 	Keep   *Memo   `json:"keep,omitempty"`
 	Rows   *Span   `json:"rows,omitempty"`
 	Notes  *Notes  `json:"notes,omitempty"`
@@ -42,14 +42,14 @@ type Notes struct {
 	Most   int    `json:"Most"`
 }
 
-// wants reports whether a note is one of those that are asked for.
-func (a *Notes) wants(n *Note) bool {
+// matchesSKU reports whether a note is one of those that are asked for.
+func (q *Notes) matchesSKU(n *Note) bool {
 	_, ofSKU := n.Target["sku"]
-	return a.SKU == "" || a.Wide && !ofSKU || n.about(a.SKU)
+	return q.SKU == "" || q.Wide && !ofSKU || n.mayConcernSKU(q.SKU)
 }
 
-// found is a Store's answer.
-type found struct {
+// response is a Store's answer.
+type response struct {
 	Rows   map[string][]Row            `json:"rows,omitempty"` // by source
 	Notes  []Note                      `json:"notes,omitempty"`
 	Totals map[string]map[string][]Row `json:"totals,omitempty"` // by SKU and source
@@ -71,104 +71,104 @@ func decode(b []byte, into any) error {
 }
 
 // Answer answers a question of another process, as shardrpc.Node has it.
-func (s *Store) Answer(ctx context.Context, asked []byte) ([]byte, error) {
+func (s *Store) Answer(ctx context.Context, encoded []byte) ([]byte, error) {
 	if s == nil {
 		return nil, errors.New("history database is not open yet")
 	}
-	var q question
-	err := decode(asked, &q)
-	var f found
+	var q request
+	err := decode(encoded, &q)
+	var result response
 	switch {
 	case err != nil:
 	case q.Keep != nil:
-		err = s.hear(q.Keep)
+		err = s.receiveBatch(q.Keep)
 	case q.Rows != nil:
 		if !q.Rows.Kept {
-			s.counts.Load().settle(ctx)
+			s.recorder.Load().flushAndWait(ctx)
 		}
-		f.Rows, err = s.Rows(q.Rows)
+		result.Rows, err = s.Rows(q.Rows)
 	case q.Totals != nil:
-		s.counts.Load().settle(ctx)
-		f.Totals, err = s.Totals(q.Totals)
+		s.recorder.Load().flushAndWait(ctx)
+		result.Totals, err = s.Totals(q.Totals)
 	case q.Notes != nil:
 		if q.Notes.Undo != "" {
-			s.counts.Load().settle(ctx)
+			s.recorder.Load().flushAndWait(ctx)
 		}
-		f.Notes, err = s.Notes(q.Notes)
+		result.Notes, err = s.Notes(q.Notes)
 	case q.Uses:
-		s.counts.Load().settle(ctx)
-		f.Uses, err = s.uses()
+		s.recorder.Load().flushAndWait(ctx)
+		result.Uses, err = s.readTokenUses()
 	case q.Erase != "":
-		err = s.erase(q.Erase)
+		err = s.eraseBuyer(q.Erase)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return encode(f), nil
+	return encode(result), nil
 }
 
 // Rows asks all nodes what became of a SKU until now. silent are those that did not answer.
-func (r *Recorder) Rows(ctx context.Context, span Span) (rows map[string][]Row, silent []string) {
-	all, silent := r.ask(ctx, question{Rows: &span})
-	known := make([]map[string][]Row, len(all))
+func (r *Recorder) Rows(ctx context.Context, span Span) (rows map[string][]Row, unreachable []string) {
+	all, unreachable := r.queryAllNodes(ctx, request{Rows: &span})
+	rowsByNode := make([]map[string][]Row, len(all))
 	for i := range all {
-		known[i] = all[i].Rows
+		rowsByNode[i] = all[i].Rows
 	}
-	return merge(known), silent
+	return mergeCopies(rowsByNode), unreachable
 }
 
 // Notes asks all nodes who has done what: the newest first.
-func (r *Recorder) Notes(ctx context.Context, asked Notes) (notes []Note, silent []string) {
-	all, silent := r.ask(ctx, question{Notes: &asked})
+func (r *Recorder) Notes(ctx context.Context, query Notes) (notes []Note, unreachable []string) {
+	all, unreachable := r.queryAllNodes(ctx, request{Notes: &query})
 	for i := range all {
 		notes = append(notes, all[i].Notes...)
 	}
-	notes = slices.DeleteFunc(notes, func(n Note) bool { return !asked.lists(n.ID) }) // nodes of earlier releases give all
+	notes = slices.DeleteFunc(notes, func(n Note) bool { return !query.matchesKind(n.ID) }) // nodes of earlier releases give all
 	slices.SortFunc(notes, func(a, b Note) int { return bytes.Compare(b.Mark(), a.Mark()) })
 	notes = slices.CompactFunc(notes, func(a, b Note) bool { return a.ID == b.ID && a.At == b.At })
-	return notes[:min(len(notes), asked.Most)], silent
+	return notes[:min(len(notes), query.Most)], unreachable
 }
 
 // Erase has all nodes forget a buyer in what somebody has done. silent are those that did not answer.
-func (r *Recorder) Erase(ctx context.Context, buyer string) (silent []string) {
+func (r *Recorder) Erase(ctx context.Context, buyer string) (unreachable []string) {
 	if r == nil {
 		return nil
 	}
-	r.tell(r.take()) // what was done just now
-	_, silent = r.ask(ctx, question{Erase: buyer})
-	return silent
+	r.sendBatch(r.takeBatch()) // what was done just now
+	_, unreachable = r.queryAllNodes(ctx, request{Erase: buyer})
+	return unreachable
 }
 
-// ask queries all nodes. The responses are in the order of the node IDs, so that every reader breaks ties between
+// queryAllNodes queries all nodes. The responses are in the order of the node IDs, so that every reader breaks ties between
 // copies in the same way. A nil Recorder returns nothing.
-func (r *Recorder) ask(ctx context.Context, q question) (all []found, silent []string) {
+func (r *Recorder) queryAllNodes(ctx context.Context, q request) (all []response, unreachable []string) {
 	if r == nil {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*askTime)
+	ctx, cancel := context.WithTimeout(ctx, 5*requestTimeout)
 	defer cancel()
-	asked := encode(q)
+	encoded := encode(q)
 	nodes := r.cfg.Nodes()
 	ids := slices.Sorted(maps.Keys(nodes))
-	responses := make([]found, len(ids))
+	responses := make([]response, len(ids))
 	errs := make([]error, len(ids))
-	var asking sync.WaitGroup
+	var requests sync.WaitGroup
 	for i, id := range ids {
-		asking.Go(func() {
-			response, err := nodes[id].History(ctx, asked)
+		requests.Go(func() {
+			body, err := nodes[id].History(ctx, encoded)
 			if err == nil {
-				err = decode(response, &responses[i])
+				err = decode(body, &responses[i])
 			}
 			errs[i] = err
 		})
 	}
-	asking.Wait()
+	requests.Wait()
 	for i, id := range ids {
 		if errs[i] != nil {
-			silent = append(silent, string(id))
+			unreachable = append(unreachable, string(id))
 		} else {
 			all = append(all, responses[i])
 		}
 	}
-	return all, silent
+	return all, unreachable
 }

@@ -1,0 +1,97 @@
+package sink
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+
+	"stockade/router/api"
+)
+
+// loadState reads the state: a line with the cursor, and one for each event that waits for a retry, those of
+// one subject in their order.
+func (h *Webhook) loadState() (after string, err error) {
+	h.queues = make(map[string]*subjectQueue)
+	text, err := os.ReadFile(h.State)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	cursor, events, _ := bytes.Cut(text, []byte("\n"))
+	for decode := json.NewDecoder(bytes.NewReader(events)); ; {
+		var e api.Event
+		err := decode.Decode(&e)
+		if errors.Is(err, io.EOF) {
+			return strings.TrimSpace(string(cursor)), nil
+		}
+		if err == nil && orderingKey(&e) == "" {
+			err = errors.New("found a line that is not an event")
+		}
+		if err != nil {
+			return "", fmt.Errorf("invalid state file %s: expected a cursor on the first line and one event on each following line: %w", h.State, err)
+		}
+		h.enqueue(&e)
+	}
+}
+
+// saveState writes the state. It syncs: after a power failure an empty file would skip events.
+func (h *Webhook) saveState(after string) error {
+	var waiting []api.Event
+	for _, queue := range h.queues {
+		waiting = append(waiting, queue.events...)
+	}
+	text, err := encodeJSONLines(waiting)
+	if err != nil {
+		return err
+	}
+	part := h.State + ".part"
+	if err := writeAndSync(part, os.O_TRUNC, append([]byte(after+"\n"), text...)); err != nil {
+		return err
+	}
+	return os.Rename(part, h.State)
+}
+
+// abandonedFile has the events that were given up, as lines that can be added to the state.
+func (h *Webhook) abandonedFile() string { return h.State + ".refused" }
+
+// saveAbandoned puts events that are given up where people find them.
+func (h *Webhook) saveAbandoned(events []api.Event) error {
+	if len(events) == 0 {
+		return nil
+	}
+	text, err := encodeJSONLines(events)
+	if err != nil {
+		return err
+	}
+	return writeAndSync(h.abandonedFile(), os.O_APPEND, text)
+}
+
+// encodeJSONLines has a line of JSON for each event, without its cursor.
+func encodeJSONLines(events []api.Event) ([]byte, error) {
+	var text bytes.Buffer
+	encode := json.NewEncoder(&text)
+	for _, e := range events {
+		e.Cursor = ""
+		if err := encode.Encode(&e); err != nil {
+			return nil, err
+		}
+	}
+	return text.Bytes(), nil
+}
+
+// writeAndSync writes text to a file at once, and syncs it.
+func writeAndSync(name string, flag int, text []byte) error {
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|flag, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	return errors.Join(err, f.Sync(), f.Close())
+}

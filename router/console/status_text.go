@@ -1,0 +1,144 @@
+package console
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/diagnose"
+)
+
+// demandWindowSeconds is over how many seconds it is measured how much is asked for.
+const demandWindowSeconds = 10
+
+// describeSaleState says how the sale of the SKU that is looked at stands, and sets when it will be gone.
+func describeSaleState(m *api.Moment, now time.Time) string {
+	v := m.SKU
+	if v == nil {
+		return ""
+	}
+	switch at := api.TimeOf(now); {
+	case m.Cluster.SalesStopped != nil:
+		return "All sales are stopped"
+	case v.Paused:
+		return "Paused"
+	case v.SaleStartsAt > at:
+		return "Sale starts in " + formatApproximately(v.SaleStartsAt.Time().Sub(now))
+	case v.SaleEndsAt != 0 && v.SaleEndsAt <= at:
+		return "Sale ended"
+	case v.Available+v.InTransit > 0:
+		if left, ok := forecastTimeToSellOut(m.Seconds); ok && (v.SaleEndsAt == 0 || now.Add(left).Before(v.SaleEndsAt.Time())) {
+			m.GoneAt = at + api.Time(left.Milliseconds())
+			return "Sells out in " + formatApproximately(left)
+		}
+		return "On sale"
+	case len(v.Components) > 0:
+		return "Sold out: a component is out of stock"
+	case v.OnHand == 0:
+		return "Out of stock"
+	case v.Reserved > 0:
+		return fmt.Sprintf("Sold out%s. %s may be released", describeSellOutTime(m.Seconds), formatCount(v.Reserved, "reserved unit"))
+	}
+	return "Sold out" + describeSellOutTime(m.Seconds)
+}
+
+// explainMissingData says why what sells can't be counted now; "" if it can. err is what came of reading the SKU that is
+// looked at, if there is one.
+func explainMissingData(m *api.Moment, err error) string {
+	if rejection := new(router.Refusal); m.SKU != nil || errors.As(err, &rejection) {
+		return "" // it was read, or there is none
+	}
+	var leaderless []string
+	active := diagnose.Selling(&m.Cluster)
+	for i := range active {
+		if s := &active[i]; s.Leader == nil {
+			leaderless = append(leaderless, strconv.Itoa(s.Shard))
+		}
+	}
+	switch {
+	case len(leaderless) == 1:
+		return "shard " + leaderless[0] + " has no leader"
+	case len(leaderless) > 1 && len(leaderless) == len(active):
+		return "no shard has a leader"
+	case len(leaderless) > 1:
+		return fmt.Sprintf("%d of %s have no leader", len(leaderless), formatCount(int64(len(active)), "shard"))
+	case err != nil:
+		return "the shards did not respond in time"
+	case len(requestProblems(m.Seconds)) > 0:
+		return "reservation requests are failing"
+	}
+	return ""
+}
+
+// describeSellOutTime is how long it took until the last unit was gone, if all of that was seen.
+func describeSellOutTime(seconds []api.Second) string {
+	var began int64
+	for i := range seconds {
+		switch s := seconds[i].Stock; {
+		case s == nil:
+		case began == 0 && (s.Available+s.InTransit+s.SafetyStock < s.OnHand*9/10 || i == 0 && s.Available+s.InTransit+s.SafetyStock < s.OnHand):
+			return "" // it had begun before
+		case began == 0:
+			began = seconds[i].At
+		case s.Available+s.InTransit == 0:
+			return fmt.Sprintf(" after %d s", seconds[i].At-began)
+		}
+	}
+	return ""
+}
+
+// formatApproximately is a time that is only guessed: round, so that it does not flicker.
+func formatApproximately(d time.Duration) string {
+	switch s := d.Seconds(); {
+	case s < 10:
+		return "a few seconds"
+	case s < 90:
+		return fmt.Sprintf("about %.0f s", 5*math.Round(s/5))
+	case d < 90*time.Minute:
+		return fmt.Sprintf("about %.0f min", d.Minutes())
+	case d < 2*maxForecastHorizon:
+		return fmt.Sprintf("about %.0f h", d.Hours())
+	}
+	return fmt.Sprintf("about %.0f days", d.Hours()/24)
+}
+
+// summarizeHealth is the worst problem, or that there is none.
+func summarizeHealth(m *api.Moment) api.Trouble {
+	if all := len(m.Problems); all > 0 && !m.Problems[0].Note {
+		worst := m.Problems[0]
+		if all > 1 && !m.Problems[1].Note {
+			worst.Do += " The console's Cluster page lists more problems."
+		}
+		return worst
+	}
+	v := &m.Cluster
+	up := 0
+	for i := range v.Nodes {
+		if v.Nodes[i].Alive {
+			up++
+		}
+	}
+	nodes, shards := formatCount(int64(len(v.Nodes)), "node"), formatCount(int64(len(diagnose.Selling(v))), "active shard")
+	p := api.Trouble{What: fmt.Sprintf("Healthy: %d of %s up, %s.", up, nodes, shards)}
+	switch {
+	case len(m.Operations.Operations) > 0:
+		p.Do = formatCount(int64(len(m.Operations.Operations)), "cluster operation") + " in progress."
+	case v.FailureTolerance > 0:
+		p.Do = "Can tolerate " + formatCount(int64(v.FailureTolerance), "node failure") + "."
+	}
+	return p
+}
+
+// formatCount is a number of things in words.
+func formatCount(n int64, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+var _ Router = (*router.Router)(nil)
