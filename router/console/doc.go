@@ -1,12 +1,11 @@
-// Package console is what people look at while a sale runs: its live data, and the page that shows
-// them.
-//
-// Each process has a Recorder, which keeps what it has seen in each of the last five minutes'
-// seconds. A Watch puts together the samples of all nodes while somebody looks; at rest it does
-// nothing. The page is index.html with what is in assets: CSS and JavaScript as browsers read them,
-// without a build step. assets/vendor has what others made, with the licenses.
-//
+// Package console contains the web console: its static files, and the live data that it shows during a sale.
 // Package httpapi serves both.
+//
+// Each process has a Recorder, which takes a sample every second and keeps the last five minutes. An Aggregator
+// combines the samples of all nodes while a console is open, and does nothing otherwise.
+//
+// The page consists of index.html and the CSS and JavaScript files in assets, which need no build step.
+// assets/vendor contains third-party files and their licenses. DESIGN.md explains the design.
 package console
 
 import (
@@ -20,14 +19,14 @@ var assets embed.FS
 //go:embed index.html
 var index []byte
 
-// Index is the page itself.
+// Index returns the HTML of the console's page.
 func Index() []byte { return index }
 
-// Assets are the files of the page.
+// Assets returns the scripts, styles and other files that the page loads.
 func Assets() fs.FS {
 	files, err := fs.Sub(assets, "assets")
 	if err != nil {
-		panic(err) // the name is not valid
+		panic(err) // fs.Sub fails only for an invalid path.
 	}
 	return files
 }

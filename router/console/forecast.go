@@ -6,21 +6,31 @@ import (
 	"stockade/router/api"
 )
 
-// A pace is measured back in time until so many seconds and units are together, or five minutes: chance then moves it by less than a tenth.
-// With fewer than forecastMinUnits or forecastMinSeconds it would be off by more than a third too often, and there is none.
 const (
-	forecastTargetSeconds, forecastTargetUnits = 10, 150
-	forecastMinSeconds, forecastMinUnits       = 4, 20
+	// The sales rate is measured backwards in time until it covers both targets, or all samples. Random variation then
+	// changes it by less than a tenth.
+	forecastTargetSeconds = 10
+	forecastTargetUnits   = 150
 
-	// maxForecastHorizon is from when on it makes no sense to say when something is sold out.
+	// Below either minimum there is no forecast, because it would too often be wrong by more than a third.
+	forecastMinSeconds = 4
+	forecastMinUnits   = 20
+
+	// maxForecastHorizon is the time until selling out beyond which there is no forecast.
 	maxForecastHorizon = 24 * time.Hour
 )
 
-// forecastTimeToSellOut guesses when the last unit goes. It counts what buyers hold and have bought, and leaves out the seconds in which units came in, left or
-// were corrected: those are no sales. Of a SKU that nobody asks for any more there is no guess.
+// forecastTimeToSellOut estimates the time until a SKU sells out, from the growth of its reserved and committed
+// units. It ignores the seconds in which the stock on hand changed, because restocks, shipments and corrections are
+// not sales.
+//
+// It returns false if there are too few sales, if the sales have stopped, or if the SKU is sold out.
 func forecastTimeToSellOut(seconds []api.Second) (time.Duration, bool) {
 	var later, last *api.Second
-	var units, span, quiet, lastSaleAt int64 // quiet is the time before the first of the units, as before an opening
+	var units, span, lastSaleAt int64
+	// quiet counts seconds without sales. They are added to span only if an earlier sale is found, so the time before the
+	// sale opened does not lower the rate.
+	var quiet int64
 	for i := len(seconds) - 1; i >= 0 && (units < forecastTargetUnits || span < forecastTargetSeconds); i-- {
 		s := &seconds[i]
 		if s.Stock == nil {
@@ -30,8 +40,12 @@ func forecastTimeToSellOut(seconds []api.Second) (time.Duration, bool) {
 			last = s
 		} else if s.Stock.OnHand == later.Stock.OnHand && s.Stock.Available > 0 {
 			quiet += later.At - s.At
-			if taken := later.Stock.Reserved + later.Stock.Committed - s.Stock.Reserved - s.Stock.Committed; taken != 0 {
-				units, span, quiet, lastSaleAt = units+taken, span+quiet, 0, max(lastSaleAt, later.At)
+			taken := later.Stock.Reserved + later.Stock.Committed - s.Stock.Reserved - s.Stock.Committed
+			if taken != 0 {
+				units += taken
+				span += quiet
+				quiet = 0
+				lastSaleAt = max(lastSaleAt, later.At)
 			}
 		}
 		later = s
@@ -39,7 +53,9 @@ func forecastTimeToSellOut(seconds []api.Second) (time.Duration, bool) {
 	if units < forecastMinUnits || span < forecastMinSeconds || last.Stock.Available == 0 {
 		return 0, false
 	}
-	const maxMissedUnits = 10 // so many units should have gone since the last one did
+	// The sales have stopped if, at the measured rate, more than this many units should have sold since the last
+	// sale.
+	const maxMissedUnits = 10
 	if idle := seconds[len(seconds)-1].At - lastSaleAt; idle > resendSeconds && idle*units > maxMissedUnits*span {
 		return 0, false
 	}
@@ -47,7 +63,7 @@ func forecastTimeToSellOut(seconds []api.Second) (time.Duration, bool) {
 	return time.Duration(left * float64(time.Second)), left < maxForecastHorizon.Seconds()
 }
 
-// forecastSellOutTime is forecastTimeToSellOut as a time; 0: nobody can say.
+// forecastSellOutTime returns the time at which a SKU is expected to sell out, or 0 if there is no forecast.
 func forecastSellOutTime(seconds []api.Second, now api.Time) api.Time {
 	if left, ok := forecastTimeToSellOut(seconds); ok {
 		return now + api.Time(left.Milliseconds())

@@ -7,16 +7,16 @@ import (
 	"stockade/router/diagnose"
 )
 
-// failureWindowSeconds is over how many seconds failed requests are added up.
+// failureWindowSeconds is the period over which failed requests are counted.
 const failureWindowSeconds = 5
 
-// findProblems says what is the matter, the worst first: what the cluster says of itself, and what only samples show.
+// findProblems returns the problems in the cluster's status and in the samples, the most severe first.
 func findProblems(m *api.Moment) []api.Trouble {
 	all := []api.Trouble{}
 	for i := range m.Busy {
 		all = append(all, stockProblems(&m.Busy[i])...)
 	}
-	if diagnose.Outage(&m.Cluster) == nil { // else this is what follows from it
+	if diagnose.Outage(&m.Cluster) == nil { // During an outage, failed requests are only a symptom.
 		all = append(all, requestProblems(m.Seconds)...)
 	}
 	all = append(all, diagnose.Of(&m.Cluster)...)
@@ -24,6 +24,7 @@ func findProblems(m *api.Moment) []api.Trouble {
 	return all
 }
 
+// stockProblems reports oversold and stranded units of a SKU.
 func stockProblems(s *api.BusySKU) (all []api.Trouble) {
 	audit := "stockade sku audit " + s.SKU
 	if s.Oversold > 0 {
@@ -43,6 +44,7 @@ func stockProblems(s *api.BusySKU) (all []api.Trouble) {
 	return all
 }
 
+// requestProblems reports reservation requests that have failed in the last seconds.
 func requestProblems(seconds []api.Second) []api.Trouble {
 	var failed, all uint64
 	for i := max(0, len(seconds)-failureWindowSeconds); i < len(seconds); i++ {

@@ -12,33 +12,35 @@ import (
 )
 
 const (
-	// History is how long samples are kept.
+	// SampleRetention is how long samples are kept.
 	History = 5 * time.Minute
-	// watchTimeout is how long after a request for samples a console counts as open.
+	// watchTimeout is how long a console counts as open after a request for samples.
 	watchTimeout = 30 * time.Second
 )
 
-// Source is where the figures of a process come from.
+// Source provides the measurements that a Recorder samples.
 type Source struct {
-	Requests  func() Outcomes        // since the process started
-	Durations func() Durations       // of reservations, since the process started
-	Busy      func() []allocator.SKU // those that sell and that this process is to look at; nil: none
-	Stock     func(ctx context.Context, sku string, strong bool) (router.Stock, error)
+	Requests  func() Outcomes  // Returns the totals since the process started.
+	Durations func() Durations // Returns the reservation latencies since the process started.
+	// BusySKUs returns the SKUs in demand that this process should sample, the busiest first. The field is nil in a
+	// process that samples no SKUs.
+	Busy  func() []allocator.SKU
+	Stock func(ctx context.Context, sku string, strong bool) (router.Stock, error)
 }
 
-// Recorder keeps what a process has seen, second by second. It is safe for concurrent use.
+// Recorder takes a sample of a process every second, and keeps the recent ones. It is safe for concurrent use.
 type Recorder struct {
 	// sampling is held while a sample is taken or completed. It guards skus, and is locked before mu.
 	sampling sync.Mutex
 	skus     *skuSampler // It is nil until Run starts, and in a process that samples no SKUs.
 
 	mu           sync.Mutex
-	samples      []Sample // the oldest first
+	samples      []Sample // The oldest is first.
 	watchedUntil time.Time
 }
 
-// Since returns the samples after a second as JSON, for the Watch of any process. It makes the recorder take full
-// samples for the next watchTimeout.
+// SamplesSince returns, as JSON, the samples that are newer than a time in Unix seconds. The Aggregator of any
+// process may call it. It makes the recorder take full samples for the next watchTimeout.
 func (r *Recorder) Since(after int64) []byte {
 	if r.isWatched() {
 		r.markWatched()
@@ -51,7 +53,7 @@ func (r *Recorder) Since(after int64) []byte {
 	r.mu.Unlock()
 	text, err := json.Marshal(samples)
 	if err != nil {
-		panic(err) // numbers and names always have a text
+		panic(err) // Samples contain only numbers and strings.
 	}
 	return text
 }
@@ -86,7 +88,7 @@ func (r *Recorder) startWatching() {
 	r.markWatched()
 }
 
-// Run records until stop is closed. It needs no processor time to speak of unless something sells.
+// Run takes samples until stop is closed. It uses almost no CPU time unless SKUs are selling.
 func (r *Recorder) Run(s Source, stop <-chan struct{}) {
 	last := counterSnapshot{requests: s.Requests(), durations: s.Durations()}
 	if s.Busy != nil {
@@ -107,8 +109,8 @@ func (r *Recorder) Run(s Source, stop <-chan struct{}) {
 	}
 }
 
-// untilNextSecond is the time until the clock is so much after a full second. The samples of all
-// nodes so begin together.
+// untilNextSecond returns the time until the clock is next at the given offset after a full second. Waiting for it
+// aligns the samples of all nodes.
 func untilNextSecond(after time.Duration) time.Duration {
 	now := time.Now()
 	next := now.Add(-after).Truncate(time.Second).Add(time.Second + after)
@@ -125,7 +127,7 @@ func (r *Recorder) record(sample Sample, now time.Time) {
 	r.appendSample(sample)
 }
 
-// appendSample adds a sample, and forgets those that are too old.
+// appendSample adds a sample, and drops those that are older than SampleRetention.
 func (r *Recorder) appendSample(s Sample) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -135,19 +137,27 @@ func (r *Recorder) appendSample(s Sample) {
 	}
 }
 
-// counterSnapshot is the state of the counters at the last sample.
+// counterSnapshot holds the values of the cumulative counters at the last sample.
 type counterSnapshot struct {
 	requests  Outcomes
 	durations Durations
 }
 
-// nextSample makes the sample of the second that has just ended.
+// nextSample returns the sample for the second that has just ended, and updates the snapshot.
 func (c *counterSnapshot) nextSample(s *Source, now time.Time) Sample {
-	requests, durations := s.Requests(), s.Durations()
-	sample := Sample{At: now.Round(time.Second).Unix(), Durations: durations.since(c.durations), Requests: Outcomes{
-		Reserved: requests.Reserved - c.requests.Reserved, SoldOut: requests.SoldOut - c.requests.SoldOut,
-		Refused: requests.Refused - c.requests.Refused, Failed: requests.Failed - c.requests.Failed,
-	}}
-	c.requests, c.durations = requests, durations
+	requests := s.Requests()
+	durations := s.Durations()
+	sample := Sample{
+		At:        now.Round(time.Second).Unix(),
+		Durations: durations.since(c.durations),
+		Requests: Outcomes{
+			Reserved: requests.Reserved - c.requests.Reserved,
+			SoldOut:  requests.SoldOut - c.requests.SoldOut,
+			Refused:  requests.Refused - c.requests.Refused,
+			Failed:   requests.Failed - c.requests.Failed,
+		},
+	}
+	c.requests = requests
+	c.durations = durations
 	return sample
 }

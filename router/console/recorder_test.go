@@ -22,7 +22,7 @@ const (
 	unitsPerSecond = 20
 )
 
-// sellingNode is a node on which a catalogue sells. It counts the work that its recorder causes.
+// sellingNode is a node on which a catalog sells. It counts the work that its recorder causes.
 type sellingNode struct {
 	watch  *Watch
 	ranked atomic.Int64 // SKUs, summed over all rankings.
@@ -60,7 +60,7 @@ func startSellingNode(t *testing.T, skus int) *sellingNode {
 	return node
 }
 
-// expectLittleWork checks the work of the next ten minutes against bounds that do not depend on the catalogue.
+// expectLittleWork checks the work of the next ten minutes against bounds that do not depend on the catalog.
 func (n *sellingNode) expectLittleWork(t *testing.T) {
 	t.Helper()
 	const seconds = 600

@@ -11,28 +11,29 @@ import (
 	"stockade/router/api"
 )
 
-// Sample is what one process saw in one second.
+// Sample contains the measurements of one process for one second.
 type Sample struct {
-	At        int64         `json:"at"` // the end of the second, in Unix time
+	At        int64         `json:"at"` // The end of the second, in Unix time.
 	Requests  Outcomes      `json:"requests"`
 	Durations Durations     `json:"durations,omitempty"`
-	SKUs      []api.BusySKU `json:"skus,omitempty"` // those that sell and are anchored at the node
+	SKUs      []api.BusySKU `json:"skus,omitempty"` // The busiest SKUs whose anchor shard the node leads.
 	// Partial reports that the sample may omit busy SKUs, because no console was open.
 	Partial bool `json:"partial,omitempty"`
 }
 
-// Outcomes are how many reservations were answered, by what became of them. Each item of a batch counts.
+// Outcomes counts reservation requests by their result. Each item of a batch counts separately.
 type Outcomes struct {
-	Reserved uint64 `json:"reserved"` // also the first answer again
-	SoldOut  uint64 `json:"sold_out"` // refused for lack of stock
-	Refused  uint64 `json:"refused"`  // by a rule, or because the request is invalid
-	Failed   uint64 `json:"failed"`   // not done or not known to be done, for now
+	Reserved uint64 `json:"reserved"` // Successful, including replays.
+	SoldOut  uint64 `json:"sold_out"` // Rejected for insufficient stock.
+	Refused  uint64 `json:"refused"`  // Rejected by a policy rule, or as invalid.
+	Failed   uint64 `json:"failed"`   // Failed temporarily, or with an unknown outcome.
 }
 
-// Durations counts answers by how long they took: up to so many microseconds.
+// LatencyHistogram counts responses by latency. A key is the upper bound of a bucket in microseconds.
 type Durations map[int64]uint64
 
-// Quantile is how long the given part of the answers took at most, in microseconds; 0 without any.
+// Quantile returns the upper bound, in microseconds, of the bucket that contains the quantile q. It returns 0 if
+// the histogram is empty.
 func (d Durations) Quantile(q float64) int64 {
 	var all uint64
 	for _, n := range d {
@@ -49,14 +50,14 @@ func (d Durations) Quantile(q float64) int64 {
 	return 0
 }
 
-// add adds what others counted.
+// add adds the counts of another histogram.
 func (d Durations) add(others Durations) {
 	for upTo, n := range others {
 		d[upTo] += n
 	}
 }
 
-// since is what was counted after an earlier state of the same counters.
+// since returns the counts that were added after an earlier copy of the same histogram.
 func (d Durations) since(before Durations) Durations {
 	now := make(Durations)
 	for upTo, n := range d {
@@ -67,7 +68,7 @@ func (d Durations) since(before Durations) Durations {
 	return now
 }
 
-// summarizeStock sums the stock of a SKU up.
+// summarizeStock sums the stock levels and the demand of a SKU over all shards, and calculates any oversold units.
 func summarizeStock(s *router.Stock) api.BusySKU {
 	b := api.BusySKU{SKU: string(s.Anchor.SKU), Sums: s.Sums()}
 	b.Oversold = b.OnHand + int64(s.Anchor.Short)
@@ -80,13 +81,13 @@ func summarizeStock(s *router.Stock) api.BusySKU {
 	return b
 }
 
-// transferID is one that carries units between two shards.
+// transferID identifies a message that transfers units from one shard to another.
 type transferID struct {
 	from, to allocator.ShardID
 	seq      uint64
 }
 
-// transfersInTransit lists the messages that have not arrived, with their units.
+// transfersInTransit returns the units of each transfer that was sent but has not been received.
 func transfersInTransit(s *router.Stock) map[transferID]int64 {
 	found := make(map[transferID]int64)
 	for i := range s.Cut {
@@ -100,8 +101,8 @@ func transfersInTransit(s *router.Stock) map[transferID]int64 {
 	return found
 }
 
-// compareByRate puts the SKUs that sell most first. Those that sell about as fast, within a power of two, are in the order of
-// their names: so a list does not jump.
+// compareByRate sorts SKUs by demand, the highest first. SKUs whose rates are within the same power of two are
+// sorted by name, so that the list stays stable between updates.
 func compareByRate(a, b api.BusySKU) int {
 	return cmp.Or(cmp.Compare(math.Ilogb(b.Rate), math.Ilogb(a.Rate)), cmp.Compare(a.SKU, b.SKU))
 }

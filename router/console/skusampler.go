@@ -15,10 +15,10 @@ const (
 	// maxUnwatchedSKUs replaces maxSKUs while no console is open. A console that is opened during a flash sale, or
 	// just after it, still finds the chart of the busiest SKU.
 	maxUnwatchedSKUs = 2
-	// rankingPausePerSKU limits the cost of ranking the SKUs, which grows with the catalogue. While no console is open,
-	// each ranking is followed by a pause of this length for each ranked SKU, up to History.
+	// rankingPausePerSKU limits the cost of ranking the SKUs, which grows with the catalog. While no console is
+	// open, each ranking is followed by a pause of this length for each ranked SKU, up to SampleRetention.
 	rankingPausePerSKU = 500 * time.Microsecond
-	// stockReadTimeout bounds the stock reads of one sample.
+	// stockReadTimeout limits the stock reads of one sample.
 	stockReadTimeout = 500 * time.Millisecond
 	// strandedAfter is how long units may be in transit between shards. A transfer takes milliseconds, and up to two
 	// seconds when a leader is killed.
@@ -39,24 +39,24 @@ type skuSampler struct {
 func (s *skuSampler) sample(now time.Time, watched bool) (skus []api.BusySKU, partial bool) {
 	paused := !watched && now.Before(s.nextRanking)
 	if !paused {
-		s.rank(now)
+		s.rankSKUs(now)
 	}
 	names := s.busiest
 	if !watched {
 		names = names[:min(len(names), maxUnwatchedSKUs)]
 	}
-	return s.read(names, now), paused || len(names) < len(s.busiest)
+	return s.readStock(names, now), paused || len(names) < len(s.busiest)
 }
 
-// rank finds the busiest SKUs, and starts the pause until the next ranking.
-func (s *skuSampler) rank(now time.Time) {
+// rankSKUs finds the busiest SKUs, and starts the pause until the next ranking.
+func (s *skuSampler) rankSKUs(now time.Time) {
 	busy := s.source.Busy()
 	s.busiest = slices.Clone(busy[:min(len(busy), maxSKUs)])
 	s.nextRanking = now.Add(min(time.Duration(len(busy))*rankingPausePerSKU, History))
 }
 
-// read reads the SKUs from all shards, and detects stranded transfers.
-func (s *skuSampler) read(names []allocator.SKU, now time.Time) (all []api.BusySKU) {
+// readStock reads the SKUs from all shards, and detects stranded transfers.
+func (s *skuSampler) readStock(names []allocator.SKU, now time.Time) (all []api.BusySKU) {
 	ctx, cancel := context.WithTimeout(context.Background(), stockReadTimeout)
 	defer cancel()
 	before := s.inTransitSince

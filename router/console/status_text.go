@@ -12,10 +12,11 @@ import (
 	"stockade/router/diagnose"
 )
 
-// demandWindowSeconds is over how many seconds it is measured how much is asked for.
+// demandWindowSeconds is the period over which demandRate averages.
 const demandWindowSeconds = 10
 
-// describeSaleState says how the sale of the SKU that is looked at stands, and sets when it will be gone.
+// describeSaleState returns the status line for the selected SKU, such as "On sale". If there is a forecast, it
+// also sets the expected sell-out time in m.
 func describeSaleState(m *api.Moment, now time.Time) string {
 	v := m.SKU
 	if v == nil {
@@ -46,11 +47,11 @@ func describeSaleState(m *api.Moment, now time.Time) string {
 	return "Sold out" + describeSellOutTime(m.Seconds)
 }
 
-// explainMissingData says why what sells can't be counted now; "" if it can. err is what came of reading the SKU that is
-// looked at, if there is one.
+// explainMissingData returns the reason why sales cannot be counted at the moment, or an empty string if they can.
+// err is the result of reading the selected SKU, if there is one.
 func explainMissingData(m *api.Moment, err error) string {
 	if rejection := new(router.Refusal); m.SKU != nil || errors.As(err, &rejection) {
-		return "" // it was read, or there is none
+		return "" // The SKU was read, or does not exist.
 	}
 	var leaderless []string
 	active := diagnose.Selling(&m.Cluster)
@@ -74,24 +75,30 @@ func explainMissingData(m *api.Moment, err error) string {
 	return ""
 }
 
-// describeSellOutTime is how long it took until the last unit was gone, if all of that was seen.
+// describeSellOutTime returns how long the SKU took to sell out, such as " after 3 s". It returns an empty string
+// unless the seconds cover the whole sale.
 func describeSellOutTime(seconds []api.Second) string {
 	var began int64
 	for i := range seconds {
-		switch s := seconds[i].Stock; {
-		case s == nil:
-		case began == 0 && (s.Available+s.InTransit+s.SafetyStock < s.OnHand*9/10 || i == 0 && s.Available+s.InTransit+s.SafetyStock < s.OnHand):
-			return "" // it had begun before
-		case began == 0:
+		s := seconds[i].Stock
+		if s == nil {
+			continue
+		}
+		if began == 0 {
+			untouched := s.Available + s.InTransit + s.SafetyStock
+			if untouched < s.OnHand*9/10 || (i == 0 && untouched < s.OnHand) {
+				return "" // The sale began before the first sample.
+			}
 			began = seconds[i].At
-		case s.Available+s.InTransit == 0:
+		} else if s.Available+s.InTransit == 0 {
 			return fmt.Sprintf(" after %d s", seconds[i].At-began)
 		}
 	}
 	return ""
 }
 
-// formatApproximately is a time that is only guessed: round, so that it does not flicker.
+// formatApproximately formats an estimated duration. It rounds coarsely, so that the text does not change every
+// second.
 func formatApproximately(d time.Duration) string {
 	switch s := d.Seconds(); {
 	case s < 10:
@@ -106,7 +113,8 @@ func formatApproximately(d time.Duration) string {
 	return fmt.Sprintf("about %.0f days", d.Hours()/24)
 }
 
-// summarizeHealth is the worst problem, or that there is none.
+// summarizeHealth returns the most severe problem, or a summary of the healthy cluster if there are only
+// informational notes.
 func summarizeHealth(m *api.Moment) api.Trouble {
 	if all := len(m.Problems); all > 0 && !m.Problems[0].Note {
 		worst := m.Problems[0]
@@ -122,7 +130,8 @@ func summarizeHealth(m *api.Moment) api.Trouble {
 			up++
 		}
 	}
-	nodes, shards := formatCount(int64(len(v.Nodes)), "node"), formatCount(int64(len(diagnose.Selling(v))), "active shard")
+	nodes := formatCount(int64(len(v.Nodes)), "node")
+	shards := formatCount(int64(len(diagnose.Selling(v))), "active shard")
 	p := api.Trouble{What: fmt.Sprintf("Healthy: %d of %s up, %s.", up, nodes, shards)}
 	switch {
 	case len(m.Operations.Operations) > 0:
@@ -133,7 +142,7 @@ func summarizeHealth(m *api.Moment) api.Trouble {
 	return p
 }
 
-// formatCount is a number of things in words.
+// formatCount returns a number with a noun in the singular or plural, such as "2 nodes".
 func formatCount(n int64, noun string) string {
 	if n == 1 {
 		return "1 " + noun

@@ -15,7 +15,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// BenchmarkCountResponse is what each reservation pays for its history.
+// BenchmarkCountResponse measures the cost that the sales history adds to each reservation.
 func BenchmarkCountResponse(b *testing.B) {
 	r, at := NewRecorder(Config{}), time.Now()
 	b.RunParallel(func(pb *testing.PB) {
@@ -25,18 +25,18 @@ func BenchmarkCountResponse(b *testing.B) {
 	})
 }
 
-// The sale of BenchmarkCatalogue.
+// These constants describe the sale in BenchmarkCatalogue.
 const (
 	saleNodes             = 9
 	saleSKUs              = 20_000
-	reservationsPerSecond = 500 // reservations a second at each node
+	reservationsPerSecond = 500 // At each node.
 	saleSeconds           = 180
-	benchmarkStart        = 1_800_000_000 // a full hour
+	benchmarkStart        = 1_800_000_000 // The start of an hour.
 )
 
-// BenchmarkCatalogue is what the history costs one of nine nodes while a catalogue sells for three minutes. The node counts its own
-// answers and a third of all events, and stores the rows of two other nodes. Those send every ten seconds if they have
-// no active shard, and otherwise every minute.
+// BenchmarkCatalogue measures the CPU time of the sales history on one of nine nodes, while a catalog sells for
+// three minutes. The node counts its own responses and a third of all events, and stores the rows of two other
+// nodes. Those send every ten seconds if they have no active shard, and otherwise every minute.
 func BenchmarkCatalogue(b *testing.B) {
 	skus := make([]string, saleSKUs)
 	for i := range skus {
@@ -44,7 +44,7 @@ func BenchmarkCatalogue(b *testing.B) {
 	}
 	entries := eventsBySecond(b, skus)
 	for _, every := range []int{10, 60} {
-		b.Run(fmt.Sprintf("told every %d s", every), func(b *testing.B) {
+		b.Run(fmt.Sprintf("sent every %d s", every), func(b *testing.B) {
 			incoming := requestsFromOtherNodes(skus, every)
 			before := platform.ProcessorTime()
 			for b.Loop() {
@@ -55,7 +55,7 @@ func BenchmarkCatalogue(b *testing.B) {
 	}
 }
 
-// recordSale does what Run would do in each second of the sale.
+// recordSale performs the work of Recorder.Run for each second of the sale.
 func recordSale(b *testing.B, skus []string, entries [][]byte, incoming [][][]byte) {
 	s, err := OpenStore(b.TempDir(), slog.Default())
 	if err != nil {
@@ -91,7 +91,7 @@ func singleNodeCluster(node shardrpc.Node) func() map[shardrpc.NodeID]shardrpc.N
 	return func() map[shardrpc.NodeID]shardrpc.Node { return map[shardrpc.NodeID]shardrpc.Node{"n0": node} }
 }
 
-// recordingNode is a node that only notes what it is told.
+// recordingNode is a node that only records the requests that it receives.
 type recordingNode struct {
 	shardrpc.Node
 	requests *[][]byte
@@ -118,7 +118,7 @@ func requestsFromOtherNodes(skus []string, every int) [][][]byte {
 	return incoming
 }
 
-// eventsBySecond gives the events of a third of the sale.
+// eventsBySecond returns, for each second, the encoded events of a third of the sale.
 func eventsBySecond(b *testing.B, skus []string) (entries [][]byte) {
 	shard, err := ledger.New(ledger.Config{Shards: 1})
 	must := func(_ any, err error) {

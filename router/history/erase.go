@@ -8,15 +8,15 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// eraseBuyer takes a buyer out of all notes.
+// eraseBuyer removes a buyer ID from all stored audit records.
 func (s *Store) eraseBuyer(buyer string) error {
-	quoted, _ := json.Marshal(buyer) // a text can always be written
+	quoted, _ := json.Marshal(buyer) // Encoding a string cannot fail.
 	return s.update(func(tx *bbolt.Tx) error {
 		for _, hour := range listHourBuckets(tx, []byte{kindAuditRecords}, 0, math.MaxUint32) {
 			b := tx.Bucket(hour)
-			changed := make(map[string][]byte) // a bucket must not change while it is read
+			changed := make(map[string][]byte) // A bucket must not be modified during ForEach.
 			err := b.ForEach(func(k, v []byte) error {
-				if !bytes.Contains(v, quoted) { // nearly all
+				if !bytes.Contains(v, quoted) { // This avoids decoding nearly all records.
 					return nil
 				}
 				var n Note
@@ -39,17 +39,17 @@ func (s *Store) eraseBuyer(buyer string) error {
 	})
 }
 
-// eraseBuyer takes a buyer out of a note, and reports whether he was there.
-func (n *Note) eraseBuyer(buyer string, quoted []byte) (changed bool) {
-	if n.Target["buyer"] == buyer {
-		delete(n.Target, "buyer")
+// eraseBuyer removes a buyer ID from the record, and reports whether the record changed. quoted is the ID as JSON.
+func (a *Note) eraseBuyer(buyer string, quoted []byte) (changed bool) {
+	if a.Target["buyer"] == buyer {
+		delete(a.Target, "buyer")
 		changed = true
 	}
-	for _, document := range []*json.RawMessage{&n.Before, &n.After, &n.Detail} {
+	for _, document := range []*json.RawMessage{&a.Before, &a.After, &a.Detail} {
 		var fields map[string]json.RawMessage
 		if json.Unmarshal(*document, &fields) == nil && bytes.Equal(fields["buyer_id"], quoted) {
 			delete(fields, "buyer_id")
-			*document, _ = json.Marshal(fields) // they were JSON before
+			*document, _ = json.Marshal(fields) // All fields are valid JSON.
 			changed = true
 		}
 	}

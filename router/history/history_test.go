@@ -30,8 +30,8 @@ func openStore(t *testing.T, dir string) *Store {
 	return s
 }
 
-// TestStore keeps two seconds, adds to one of them, and opens the store again. A day later there is a minute, and after
-// sixty days nothing.
+// TestStore writes rows for two seconds, adds to them, and reopens the store. The rows must be compacted to a
+// minute after a day, and deleted after 60 days.
 func TestStore(t *testing.T) {
 	dir := t.TempDir()
 	s := openStore(t, dir)
@@ -49,15 +49,15 @@ func TestStore(t *testing.T) {
 	s = openStore(t, dir)
 	defer s.Close()
 	if place := s.Place("0"); place.Index != 7 || s.Place("1").Index != 1 {
-		t.Errorf("the events are counted up to %v", place)
+		t.Errorf("the event positions are %v and %v, want the indexes 7 and 1", place, s.Place("1"))
 	}
 	want := []Row{{At: at, Held: 7, Answers: map[string]int64{"ok": 2}}, {At: at + 5, Held: 1, Sold: 1, Stock: &Stock{Held: 3, Sold: 1}}}
 	minute := &Span{SKU: "hat", From: at, To: at + 60}
 	if got, err := s.Rows(minute); err != nil || !reflect.DeepEqual(got, map[string][]Row{"0": want}) {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("after reopening, got the rows %+v (error %v), want %+v", got, err, want)
 	}
-	if notes, err := s.Notes(&Notes{From: at, Before: MarkAt(at*1000 + 1), Most: 9}); err != nil || len(notes) != 1 {
-		t.Errorf("%+v, %v", notes, err)
+	if records, err := s.Notes(&Notes{From: at, Before: MarkAt(at*1000 + 1), Most: 9}); err != nil || len(records) != 1 {
+		t.Errorf("after reopening, got the audit records %+v (error %v), want one", records, err)
 	}
 	for _, c := range []struct {
 		later time.Duration
@@ -70,13 +70,13 @@ func TestStore(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := s.Rows(minute); err != nil || !reflect.DeepEqual(got, c.want) {
-			t.Errorf("after %v: %+v, %v", c.later, got, err)
+			t.Errorf("after %v, got the rows %+v (error %v), want %+v", c.later, got, err, c.want)
 		}
 	}
 }
 
-// TestCorruptFileIsReplaced has files that are no store, or have lost a part in the middle or at the end: the history begins anew, at
-// the latest when something comes to the damage.
+// TestCorruptFileIsReplaced opens files that are zeroed, truncated, or overwritten in the middle. The store must
+// start a new file no later than when it reaches the corruption.
 func TestCorruptFileIsReplaced(t *testing.T) {
 	dir := t.TempDir()
 	name := filepath.Join(dir, fileName)
@@ -100,13 +100,13 @@ func TestCorruptFileIsReplaced(t *testing.T) {
 		}
 		s := openStore(t, dir)
 		all := batchWithSKUs(2000)
-		_ = s.Keep(all, nil) // it may find the damage
+		_ = s.Keep(all, nil) // This write may fail when it finds the corruption.
 		if err := s.Keep(all, nil); err != nil {
 			t.Error(err)
 		}
 		for _, one := range all.Rows {
 			if rows, err := s.Rows(&Span{SKU: one.SKU, To: 2}); err != nil || len(rows) != 1 {
-				t.Fatalf("of %s there is %v, %v", one.SKU, rows, err)
+				t.Fatalf("got for %s the rows %v (error %v), want one source", one.SKU, rows, err)
 			}
 		}
 		if err := s.Close(); err != nil {
@@ -115,7 +115,7 @@ func TestCorruptFileIsReplaced(t *testing.T) {
 	}
 }
 
-// batchWithSKUs is a memo with a row of each.
+// batchWithSKUs returns a batch with one audit record, and one row for each of n SKUs.
 func batchWithSKUs(n int) *Memo {
 	m := &Memo{Notes: []Note{{ID: "x"}}}
 	for i := range n {
@@ -124,7 +124,7 @@ func batchWithSKUs(n int) *Memo {
 	return m
 }
 
-// sizeLimitedNode is a node that takes no long questions.
+// sizeLimitedNode is a node that rejects requests larger than shardrpc.MaxHistory, as a real node does.
 type sizeLimitedNode struct {
 	shardrpc.Node
 	*Store
@@ -137,7 +137,7 @@ func (s sizeLimitedNode) History(ctx context.Context, encoded []byte) ([]byte, e
 	return s.Answer(ctx, encoded)
 }
 
-// TestLargeBatchIsSentInParts has a router tell of more SKUs than fit into a question.
+// TestLargeBatchIsSentInParts sends more SKUs than fit into one request.
 func TestLargeBatchIsSentInParts(t *testing.T) {
 	s := openStore(t, t.TempDir())
 	defer s.Close()
@@ -147,15 +147,16 @@ func TestLargeBatchIsSentInParts(t *testing.T) {
 	r.sendBatch(m)
 	for _, one := range m.Rows {
 		if rows, _ := r.Rows(t.Context(), Span{SKU: one.SKU, To: 2}); len(rows["n1"]) != 1 {
-			t.Fatalf("of %s there is %v", one.SKU, rows)
+			t.Fatalf("got for %s the rows %v, want one row from n1", one.SKU, rows)
 		}
 	}
-	if notes, _ := r.Notes(t.Context(), Notes{Before: MarkAt(1), Most: 9}); len(notes) != 1 {
-		t.Errorf("the notes are %v", notes)
+	if records, _ := r.Notes(t.Context(), Notes{Before: MarkAt(1), Most: 9}); len(records) != 1 {
+		t.Errorf("got the audit records %v, want one", records)
 	}
 }
 
-// TestBuildTimeline has two nodes that know of the same sale. One was away for the second half, and nobody looked at the stock at first.
+// TestBuildTimeline merges two copies of a sale. One node missed the second half, and the first row has no stock
+// reading.
 func TestBuildTimeline(t *testing.T) {
 	answers := map[string]int64{"ok": 2, "insufficient-stock": 9}
 	all := mergeCopies([]map[string][]Row{
@@ -170,23 +171,24 @@ func TestBuildTimeline(t *testing.T) {
 	}
 	got := Of(all, now)
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("\n%+v, not\n%+v", got, want)
+		t.Errorf("got the timeline\n%+v\nwant\n%+v", got, want)
 	}
 	if sum := Sum(got, time.Minute); len(sum) != 1 || sum[0].At != 0 || sum[0].Held != 13 || sum[0].Available != 0 || sum[0].Answers["ok"] != 2 {
-		t.Errorf("in a minute: %+v", sum)
+		t.Errorf("the sum by minute is %+v, want one row with 13 units reserved, 0 available and 2 successes", sum)
 	}
 }
 
-// TestTimelineExcludesLaterChanges: what was delivered and sold later, in a shard of which a time has no row, is not in it.
+// TestTimelineExcludesLaterChanges checks that later restocks and sales do not affect the levels of a past range,
+// even in a shard that has no row in that range.
 func TestTimelineExcludesLaterChanges(t *testing.T) {
 	now := api.SKU{Sums: api.Sums{OnHand: 120}, Buckets: []api.Bucket{{Shard: 0, Committed: 1}, {Shard: 1, Committed: 68}}}
 	then := rewindSKU(now, map[string][]Row{"0": {{At: 60, Came: 100}}, "1": {{At: 60, Held: 68, Sold: 68}}})
 	if got := Of(map[string][]Row{"0": {{At: 1, Held: 1, Sold: 1}}}, &then); got[0].OnHand != 20 || got[0].Available != 19 {
-		t.Errorf("%+v", got)
+		t.Errorf("got the timeline %+v, want 20 units on hand and 19 available", got)
 	}
 }
 
-// TestEraseBuyer: notes stay, without the buyer.
+// TestEraseBuyer checks that an erasure removes the buyer ID but keeps the audit records.
 func TestEraseBuyer(t *testing.T) {
 	s := openStore(t, t.TempDir())
 	defer func() { _ = s.Close() }()
@@ -202,13 +204,14 @@ func TestEraseBuyer(t *testing.T) {
 	r := NewRecorder(Config{Nodes: func() map[shardrpc.NodeID]shardrpc.Node {
 		return map[shardrpc.NodeID]shardrpc.Node{"n": sizeLimitedNode{Store: s}}
 	}})
-	r.Note(Note{ID: "4", At: at, Op: "reset_buyer", Target: map[string]string{"buyer": "ann"}}) // nobody has heard of it yet
+	// This record is still in memory.
+	r.Note(Note{ID: "4", At: at, Op: "reset_buyer", Target: map[string]string{"buyer": "ann"}})
 	if unreachable := r.Erase(t.Context(), "ann"); len(unreachable) > 0 {
-		t.Fatal(unreachable)
+		t.Fatalf("the nodes %v did not respond to the erasure, want all to respond", unreachable)
 	}
-	notes, err := s.Notes(&Notes{Before: MarkAt(at + 1000), Most: 10})
-	text, _ := json.Marshal(notes)
-	if err != nil || len(notes) != 4 || strings.Contains(string(text), "ann") || !strings.Contains(string(text), "bob") {
-		t.Errorf("%v: %s", err, text)
+	records, err := s.Notes(&Notes{Before: MarkAt(at + 1000), Most: 10})
+	text, _ := json.Marshal(records)
+	if err != nil || len(records) != 4 || strings.Contains(string(text), "ann") || !strings.Contains(string(text), "bob") {
+		t.Errorf("the audit log is %s (error %v), want 4 records that name bob but not ann", text, err)
 	}
 }

@@ -9,15 +9,16 @@ import (
 	"time"
 )
 
-// Only bulk changes of format 5 and older use this file (see httpapi/bulk/legacy.go).
-//
-// What an undo needs is kept as notes, in pieces that fit into a message. They are no lines of the diary: their ids begin with a word
-// and a space, which that of no request has.
+// Only bulk changes of format 5 and older use this file (see httpapi/bulk/legacy.go). They store their undo data as
+// audit records, in chunks that fit into one request. The audit log does not show these records.
+
+// undoIDPrefix starts the ID of every undo chunk. No request ID contains a space, so the IDs cannot collide.
 const undoIDPrefix = "undo "
 
 func undoIDPrefixFor(change string) string { return undoIDPrefix + change + " " }
 
-// matchesKind reports whether the note with an id is of the kind that is asked for.
+// matchesKind reports whether a record ID is of the kind that the query selects: an undo chunk of the given change,
+// or else an ordinary audit record.
 func (q *Notes) matchesKind(id string) bool {
 	if q.Undo != "" {
 		return strings.HasPrefix(id, undoIDPrefixFor(q.Undo))
@@ -25,26 +26,31 @@ func (q *Notes) matchesKind(id string) bool {
 	return !strings.HasPrefix(id, undoIDPrefix)
 }
 
-// KeepUndo keeps a piece of what takes a change back, for as long as the diary. It has 32 KiB at most.
-func (r *Recorder) KeepUndo(change string, piece json.RawMessage) {
-	r.Note(Note{ID: undoIDPrefixFor(change) + strconv.FormatInt(time.Now().UnixNano(), 36) + rand.Text()[:8], At: time.Now().UnixMilli(), Op: "undo_piece", Detail: piece})
+// SaveUndoChunk stores a chunk of the undo data of a bulk change, for as long as the audit log is retained. A chunk
+// may have up to 32 KiB.
+func (r *Recorder) KeepUndo(changeID string, chunk json.RawMessage) {
+	id := undoIDPrefixFor(changeID) + strconv.FormatInt(time.Now().UnixNano(), 36) + rand.Text()[:8]
+	r.Note(Note{ID: id, At: time.Now().UnixMilli(), Op: "undo_piece", Detail: chunk})
 }
 
-// Undo gives all pieces of a change, the newest first. silent are the nodes that did not answer.
-func (r *Recorder) Undo(ctx context.Context, change string) (pieces []json.RawMessage, unreachable []string) {
+// QueryUndoChunks returns all undo chunks of a bulk change, newest first. It also lists the nodes that did not
+// respond.
+func (r *Recorder) Undo(ctx context.Context, changeID string) (chunks []json.RawMessage, unreachable []string) {
 	if r == nil {
 		return nil, nil
 	}
-	r.sendBatch(r.takeBatch()) // what was done just now
-	const page = 32            // a megabyte
-	for query := (Notes{Before: MarkAt(time.Now().Add(time.Hour).UnixMilli()), Undo: change, Most: page}); ; {
-		var notes []Note
-		notes, unreachable = r.Notes(ctx, query)
-		for i := range notes {
-			pieces, query.Before = append(pieces, notes[i].Detail), notes[i].Mark()
+	r.sendBatch(r.takeBatch()) // Some chunks may still be in memory.
+	const page = 32            // A page has at most 1 MiB.
+	query := Notes{Before: MarkAt(time.Now().Add(time.Hour).UnixMilli()), Undo: changeID, Most: page}
+	for {
+		var records []Note
+		records, unreachable = r.Notes(ctx, query)
+		for i := range records {
+			chunks = append(chunks, records[i].Detail)
+			query.Before = records[i].Mark()
 		}
-		if len(notes) < page {
-			return pieces, unreachable
+		if len(records) < page {
+			return chunks, unreachable
 		}
 	}
 }

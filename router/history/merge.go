@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// mergeCopies combines the rows that several nodes have of one SKU, by source. The rows of each node must be sorted by time.
+// mergeCopies combines the rows that several nodes have of one SKU, by source. The rows of each node must be sorted
+// by time.
 func mergeCopies(nodes []map[string][]Row) map[string][]Row {
 	type sourceMinute struct {
 		source string

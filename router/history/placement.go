@@ -11,8 +11,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// responseCopies is the number of nodes that store the response counts of a process. It matches the default number of
-// replicas of a shard, which store the unit counts.
+// responseCopies is the number of nodes that store the response counts of a process. It matches the default number
+// of replicas of a shard, which store the unit counts.
 const responseCopies = 3
 
 // placement names the nodes that store the response counts of one process.
@@ -40,7 +40,7 @@ func placeRows(self string, nodes map[shardrpc.NodeID]shardrpc.Node, zones map[s
 		return placement{source: self, targets: ids}
 	}
 	var connected, disconnected []shardrpc.NodeID
-	for _, id := range ringFrom(self, ids, zones) {
+	for _, id := range nodeRingFrom(self, ids, zones) {
 		if isConnected(nodes[id]) {
 			connected = append(connected, id)
 		} else {
@@ -50,15 +50,15 @@ func placeRows(self string, nodes map[shardrpc.NodeID]shardrpc.Node, zones map[s
 	connected = distinctZonesFirst(connected, zones)
 	targets := slices.Concat(connected, disconnected)[:responseCopies]
 	return placement{
-		source:  self + "@" + fingerprint(targets),
+		source:  self + "@" + nodeSetFingerprint(targets),
 		targets: targets,
 		spares:  connected[min(responseCopies, len(connected)):],
 	}
 }
 
-// ringFrom orders the sorted IDs so that the zones alternate, which spreads the rows evenly over the nodes. The result
+// nodeRingFrom orders the sorted IDs so that the zones alternate, which spreads the rows evenly over the nodes. The result
 // starts at self. For a standalone router, it starts at a node that depends on the router's name.
-func ringFrom(self string, ids []shardrpc.NodeID, zones map[shardrpc.NodeID]string) []shardrpc.NodeID {
+func nodeRingFrom(self string, ids []shardrpc.NodeID, zones map[shardrpc.NodeID]string) []shardrpc.NodeID {
 	rank := rankInZone(ids, zones)
 	ring := slices.Clone(ids)
 	slices.SortFunc(ring, func(a, b shardrpc.NodeID) int {
@@ -95,8 +95,8 @@ func isConnected(node shardrpc.Node) bool {
 	return !ok || remote.Down().IsZero()
 }
 
-// fingerprint returns a short name for a set of nodes. It is short because it is part of every key in the database.
-func fingerprint(ids []shardrpc.NodeID) string {
+// nodeSetFingerprint returns a short name for a set of nodes. It is short because it is part of every key in the database.
+func nodeSetFingerprint(ids []shardrpc.NodeID) string {
 	var names []byte
 	for _, id := range slices.Sorted(slices.Values(ids)) {
 		names = append(names, id...)

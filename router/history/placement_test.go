@@ -302,10 +302,10 @@ func TestAuditRecordsAndTokenUsesReachAllNodes(t *testing.T) {
 		r.sendBatch(r.takeBatch())
 	})
 	for id, node := range c.nodes {
-		notes, notesErr := node.store.Notes(&Notes{Before: MarkAt(1), Most: 9})
+		records, notesErr := node.store.Notes(&Notes{Before: MarkAt(1), Most: 9})
 		uses, usesErr := node.store.readTokenUses()
-		if err := errors.Join(notesErr, usesErr); err != nil || len(notes) != 1 || len(uses) != 1 {
-			t.Errorf("expected one note and one token use on %s, got %v and %v (error %v)", id, notes, uses, err)
+		if err := errors.Join(notesErr, usesErr); err != nil || len(records) != 1 || len(uses) != 1 {
+			t.Errorf("expected one note and one token use on %s, got %v and %v (error %v)", id, records, uses, err)
 		}
 	}
 }

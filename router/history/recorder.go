@@ -14,32 +14,38 @@ import (
 )
 
 const (
-	// flushInterval is how long a process counts before it tells the nodes. It loses so much when it is killed.
+	// flushInterval is how long a process collects counts before it saves them. A crash loses the unsaved response
+	// counts. With a large catalog, the interval grows to one minute.
 	flushInterval = 10 * time.Second
-	// requestTimeout bounds each question to a node.
+	// requestTimeout limits a write to a node, and one poll of the local shards. A query may take five times as
+	// long.
 	requestTimeout = 2 * time.Second
-	// flushWaitTimeout bounds how long a question waits for what is being counted.
+	// flushWaitTimeout limits how long a query waits for the Recorder to flush.
 	flushWaitTimeout = time.Second
-	// maxResponseCounters bounds the SKUs and codes that are counted in that time: what is asked for beyond it is missing.
+	// maxResponseCounters limits the combinations of SKU, code and time between two flushes. Responses that would
+	// need a further counter are not counted.
 	maxResponseCounters = maxBufferedRows
-	// largeCatalogSeries is from how many SKUs on, in that time, the others are counted by minute: a catalogue must not cost more
-	// than a sale. Then it is also written less often, up to once a minute.
+	// largeCatalogSeries is the number of series above which sales are spread over a large catalog. Further rows
+	// then cover a minute instead of a second and are written less often, so that they cost no more than a flash
+	// sale of one SKU.
 	largeCatalogSeries = 1000
-	// maxBufferedRows is how many rows are counted before they are written, which takes a second, so that a stop need not wait for
-	// long. Later events are read when these are on disk. A catalogue of 20,000 SKUs has no more in a minute, on six shards.
+	// maxBufferedRows limits the rows in memory. Writing this many takes about a second, so a shutdown stays short.
+	// Further events are read after the flush. A catalog of 20,000 SKUs on six shards has at most this many rows
+	// per minute.
 	maxBufferedRows = 120_000
-	// maxStockReadsPerPoll bounds the SKUs whose stock is read in a second, so that a catalogue costs no more than a sale.
+	// maxStockReadsPerPoll limits the SKUs whose stock levels are read from a shard in each poll, which runs once a
+	// second.
 	maxStockReadsPerPoll = 100
 )
 
-// Memo is what one process tells others to keep.
+// Batch contains data that a Store writes together.
 type Memo struct {
 	Rows  []Series       `json:"rows,omitempty"`
 	Notes []Note         `json:"notes,omitempty"`
-	Uses  map[string]Use `json:"uses,omitempty"` // by token
+	Uses  map[string]Use `json:"uses,omitempty"` // By token.
 }
 
-// Series are rows of one SKU from one source.
+// Series contains the rows of one SKU from one source.
 type Series struct {
 	Key
 	Rows []Row `json:"rows"`
@@ -47,53 +53,63 @@ type Series struct {
 
 func (b *Memo) isEmpty() bool { return len(b.Rows)+len(b.Notes)+len(b.Uses) == 0 }
 
-// Config says what a Recorder works with.
+// Config contains the dependencies of a Recorder.
 type Config struct {
-	Self   string                                   // the name of this process
-	Shards int                                      // of the cluster
-	Nodes  func() map[shardrpc.NodeID]shardrpc.Node // those that keep a history
-	Zones  func() map[shardrpc.NodeID]string        // The zone of each node. It may be nil.
-	Node   shardrpc.Node                            // this one; nil: it is a router alone
-	Store  *Store                                   // of this node
+	Self   string                                   // The name of this process.
+	Shards int                                      // The number of shards in the cluster.
+	Nodes  func() map[shardrpc.NodeID]shardrpc.Node // Returns the nodes that have a Store.
+	Zones  func() map[shardrpc.NodeID]string        // Returns the zone of each node. It may be nil.
+	Node   shardrpc.Node                            // It is nil in a standalone router.
+	Store  *Store                                   // It is nil in a standalone router.
 	Log    *slog.Logger
 }
 
-// Recorder counts what a process answers, and what changes in the shards that it has a replica of. It is safe for
-// concurrent use.
+// Recorder counts the responses of a process, and the unit changes in the shards that have a replica on its node.
+// It also collects audit records and token uses, and queries the stores of all nodes. It is safe for concurrent
+// use.
 type Recorder struct {
 	cfg           Config
-	unitRows      map[rowKey]*Row // not kept yet; only Run uses it
-	positions     map[string]events.Position
-	connected     map[shardrpc.NodeID]bool // the other nodes that were connected the last time
-	maxUnitRows   int                      // of units
-	flushRequests chan chan struct{}       // see settle
-	done          chan struct{}
+	flushRequests chan chan struct{} // Run closes each channel that it receives, after a flush.
+	done          chan struct{}      // It is closed when Run returns.
+
+	// Only Run uses these fields.
+	unitRows    map[rowKey]*Row            // The unit counts that are not saved yet.
+	maxUnitRows int                        // At this size of unitRows, no more events are read until a flush.
+	positions   map[string]events.Position // The next event to count in each shard, by source.
+	connected   map[shardrpc.NodeID]bool   // Whether each other node was connected at the last check.
 
 	mu             sync.Mutex
 	responseCounts map[responseKey]*int64
-	lastKey        responseKey // was counted last, and its count: in a sale the next is mostly the same
-	lastCount      *int64
-	auditRecords   []Note
-	tokenUses      map[string]Use
+	// lastKey and lastCount cache the last counter that was used, because a flash sale mostly repeats it.
+	lastKey      responseKey
+	lastCount    *int64
+	auditRecords []Note
+	tokenUses    map[string]Use
 }
 
-// rowKey is where a row belongs.
+// rowKey identifies a row by its series and its start in Unix seconds.
 type rowKey struct {
 	Key
 	at int64
 }
 
-// responseKey is what somebody got who asked for a SKU in some second.
+// responseKey identifies the counter for one SKU, response code and start time in Unix seconds.
 type responseKey struct {
 	sku, code string
 	at        int64
 }
 
-// NewRecorder makes a Recorder, which counts from now on. Run it, or nothing is kept.
+// NewRecorder returns a Recorder that counts immediately. The caller must call Run to save the counts.
 func NewRecorder(cfg Config) *Recorder {
 	r := &Recorder{
-		cfg: cfg, responseCounts: make(map[responseKey]*int64), unitRows: make(map[rowKey]*Row), maxUnitRows: maxBufferedRows, positions: make(map[string]events.Position),
-		connected: make(map[shardrpc.NodeID]bool), flushRequests: make(chan chan struct{}), done: make(chan struct{}),
+		cfg:            cfg,
+		flushRequests:  make(chan chan struct{}),
+		done:           make(chan struct{}),
+		unitRows:       make(map[rowKey]*Row),
+		maxUnitRows:    maxBufferedRows,
+		positions:      make(map[string]events.Position),
+		connected:      make(map[shardrpc.NodeID]bool),
+		responseCounts: make(map[responseKey]*int64),
 	}
 	if cfg.Store != nil {
 		cfg.Store.recorder.Store(r)
@@ -101,16 +117,18 @@ func NewRecorder(cfg Config) *Recorder {
 	return r
 }
 
-// Answered counts an answer to a request for a SKU. Each sale waits for it.
+// CountResponse counts a response to a request for a SKU. It is on the path of every reservation, so it must be
+// fast. A nil Recorder does nothing.
 func (r *Recorder) Answered(sku, code string, at time.Time) {
 	if r == nil {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	k := responseKey{sku, code, rowTime(at.Unix(), len(r.responseCounts)/int(flushInterval/time.Second))}
+	countersPerSecond := len(r.responseCounts) / int(flushInterval/time.Second)
+	k := responseKey{sku, code, rowTime(at.Unix(), countersPerSecond)}
 	if k != r.lastKey || r.lastCount == nil {
-		k.sku = strings.Clone(sku) // it may be a part of the request's buffer
+		k.sku = strings.Clone(sku) // The string may point into the request's buffer.
 		n := r.responseCounts[k]
 		if n == nil {
 			if len(r.responseCounts) >= maxResponseCounters {
@@ -119,12 +137,14 @@ func (r *Recorder) Answered(sku, code string, at time.Time) {
 			n = new(int64)
 			r.responseCounts[k] = n
 		}
-		r.lastKey, r.lastCount = k, n
+		r.lastKey = k
+		r.lastCount = n
 	}
 	*r.lastCount++
 }
 
-// rowTime is the time of a row when there are so many series already.
+// rowTime returns the start of the row that counts something at the Unix time at. Once there are more than
+// largeCatalogSeries series, it rounds down to the minute.
 func rowTime(at int64, series int) int64 {
 	if series > largeCatalogSeries {
 		return at - at%60
@@ -132,17 +152,19 @@ func rowTime(at int64, series int) int64 {
 	return at
 }
 
-// Note keeps what somebody has done.
-func (r *Recorder) Note(n Note) {
+// AddAuditRecord queues a record for the audit log. Run sends it to all nodes within a second. A nil Recorder does
+// nothing.
+func (r *Recorder) Note(record Note) {
 	if r == nil {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.auditRecords = append(r.auditRecords, n)
+	r.auditRecords = append(r.auditRecords, record)
 }
 
-// Run counts and tells until stop is closed, and then once more.
+// Run polls the local shards every second and flushes the counts periodically. When stop is closed, it polls and
+// flushes once more, and returns.
 func (r *Recorder) Run(stop <-chan struct{}) {
 	defer close(r.done)
 	tick := time.NewTicker(time.Second)
@@ -161,7 +183,9 @@ func (r *Recorder) Run(stop <-chan struct{}) {
 			r.recordNodeChanges()
 		}
 		interval := flushInterval * time.Duration(min(6, 1+len(r.unitRows)/largeCatalogSeries))
-		if now := time.Now(); !running || flushed != nil || now.Sub(lastFlush) >= interval || len(r.unitRows) >= r.maxUnitRows || r.hasAuditRecords() {
+		now := time.Now()
+		isDue := now.Sub(lastFlush) >= interval || len(r.unitRows) >= r.maxUnitRows
+		if !running || flushed != nil || isDue || r.hasAuditRecords() {
 			lastFlush = now
 			r.saveUnitRows(now)
 			r.sendBatch(r.takeBatch())
@@ -172,8 +196,8 @@ func (r *Recorder) Run(stop <-chan struct{}) {
 	}
 }
 
-// flushAndWait has Run keep and tell what is counted so far, and waits for that: who looks at a sale wants to see the last
-// seconds too.
+// flushAndWait asks Run to flush, and waits up to flushWaitTimeout for the result. A query calls it so that a
+// report includes the last seconds of a sale in progress.
 func (r *Recorder) flushAndWait(ctx context.Context) {
 	if r == nil {
 		return
@@ -194,34 +218,40 @@ func (r *Recorder) flushAndWait(ctx context.Context) {
 	}
 }
 
-// Wait waits until Run has ended.
+// Wait blocks until Run has returned.
 func (r *Recorder) Wait() { <-r.done }
 
-// hasAuditRecords reports whether somebody has done something: that must not be lost.
+// hasAuditRecords reports whether audit records are queued. They must not be lost, so they trigger a flush.
 func (r *Recorder) hasAuditRecords() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.auditRecords) > 0
 }
 
-// takeBatch gives what was answered and noted since the last time.
+// takeBatch removes and returns the response counts, audit records and token uses that were collected since the
+// last call.
 func (r *Recorder) takeBatch() *Memo {
 	r.mu.Lock()
-	answers, notes, uses := r.responseCounts, r.auditRecords, r.tokenUses
-	r.responseCounts, r.auditRecords, r.tokenUses, r.lastCount = make(map[responseKey]*int64), nil, nil, nil
+	counts := r.responseCounts
+	records := r.auditRecords
+	uses := r.tokenUses
+	r.responseCounts = make(map[responseKey]*int64)
+	r.auditRecords = nil
+	r.tokenUses = nil
+	r.lastCount = nil
 	r.mu.Unlock()
-	series := make([]Series, 0, len(answers))
-	for a, n := range answers {
-		series = append(series, Series{Key{a.sku, r.cfg.Self}, []Row{{At: a.at, Answers: newResponseCounts(a.code, *n)}}})
+	series := make([]Series, 0, len(counts))
+	for key, n := range counts {
+		row := Row{At: key.at, Answers: newResponseCounts(key.code, *n)}
+		series = append(series, Series{Key{key.sku, r.cfg.Self}, []Row{row}})
 	}
 	series = coalesceSeries(series)
 	for i := range series {
-		series[i].Rows = sumByStep(series[i].Rows, time.Second) // a row has all codes of its second
+		series[i].Rows = sumByStep(series[i].Rows, time.Second) // Combine all codes of a second in one row.
 	}
-	return &Memo{Rows: series, Notes: notes, Uses: uses}
+	return &Memo{Rows: series, Notes: records, Uses: uses}
 }
 
-// getOrCreateRow gives the row of a place, a new one if there is none.
 func getOrCreateRow(rows map[rowKey]*Row, key rowKey) *Row {
 	row := rows[key]
 	if row == nil {
@@ -231,7 +261,7 @@ func getOrCreateRow(rows map[rowKey]*Row, key rowKey) *Row {
 	return row
 }
 
-// groupIntoSeries gives rows by what they are about.
+// groupIntoSeries converts rows to one series per SKU and source, sorted by key.
 func groupIntoSeries(rows map[rowKey]*Row) []Series {
 	series := make([]Series, 0, len(rows))
 	for key, row := range rows {
@@ -241,7 +271,8 @@ func groupIntoSeries(rows map[rowKey]*Row) []Series {
 	return coalesceSeries(series)
 }
 
-// countShardEvents counts what has happened in the shards since the last time.
+// countShardEvents adds the new events of each local replica to the unit counts, and reads the stock levels of the
+// SKUs that changed.
 func (r *Recorder) countShardEvents() {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
@@ -251,8 +282,9 @@ func (r *Recorder) countShardEvents() {
 		if !known {
 			at = r.cfg.Store.Place(source)
 		}
-		touched := make(map[string]rowKey)
-		var last rowKey // of the last events: in a sale the next is mostly of the same
+		touched := make(map[string]rowKey) // The newest row of each SKU that changed.
+		// Consecutive changes mostly belong to the same row, so they are summed before the row is looked up.
+		var last rowKey
 		var sum Row
 		startRow := func(to rowKey) {
 			if last.SKU != "" {
@@ -261,10 +293,12 @@ func (r *Recorder) countShardEvents() {
 					touched[last.SKU] = last
 				}
 			}
-			last, sum = to, Row{}
+			last = to
+			sum = Row{}
 		}
 		for len(r.unitRows) < r.maxUnitRows {
-			page, err := r.cfg.Node.Events(ctx, shardrpc.EventsRequest{Shard: allocator.ShardID(shard), From: at}, func(entries []byte) error {
+			query := shardrpc.EventsRequest{Shard: allocator.ShardID(shard), From: at}
+			page, err := r.cfg.Node.Events(ctx, query, func(entries []byte) error {
 				for m := range events.UnitChanges(entries) {
 					if at := rowTime(int64(m.At/1000), len(r.unitRows)); last.at != at || last.SKU != string(m.SKU) {
 						startRow(rowKey{Key{string(m.SKU), source}, at})
@@ -276,7 +310,7 @@ func (r *Recorder) countShardEvents() {
 			if err != nil || page.Reason != shardrpc.ReasonNone || page.Next == at {
 				break
 			}
-			at = page.Next // If events are gone, this is the oldest position that is retained.
+			at = page.Next // If events were purged, this is the oldest retained position.
 			r.positions[source] = at
 		}
 		startRow(rowKey{})
@@ -284,14 +318,15 @@ func (r *Recorder) countShardEvents() {
 	}
 }
 
-// recordNodeChanges notes which nodes go and come. The first of those that are there does so for all.
+// recordNodeChanges adds an audit record for each node that has connected or disconnected. To avoid duplicates,
+// only the connected node with the lowest ID does so.
 func (r *Recorder) recordNodeChanges() {
 	isReporter := true
 	var changes []Note
 	for id, node := range r.cfg.Nodes() {
 		other, ok := node.(interface{ Down() time.Time })
 		if !ok {
-			continue // it is this one
+			continue // This is the local node.
 		}
 		down := other.Down()
 		wasConnected, known := r.connected[id]
@@ -299,9 +334,11 @@ func (r *Recorder) recordNodeChanges() {
 		isReporter = isReporter && (!down.IsZero() || r.cfg.Self < string(id))
 		n := Note{Op: "node_up", At: time.Now().UnixMilli(), Target: map[string]string{"node": string(id)}}
 		if !down.IsZero() {
-			n.Op, n.At = "node_down", down.UnixMilli()
+			n.Op = "node_down"
+			n.At = down.UnixMilli()
 		}
-		if n.ID = n.Op + " " + string(id); known && wasConnected != r.connected[id] {
+		n.ID = n.Op + " " + string(id)
+		if known && wasConnected != r.connected[id] {
 			changes = append(changes, n)
 		}
 	}
@@ -312,7 +349,8 @@ func (r *Recorder) recordNodeChanges() {
 	}
 }
 
-// readStockLevels reads what a shard has of the SKUs that have changed, if it is led here.
+// readStockLevels stores a shard's current stock levels in the newest row of each touched SKU, if this node leads
+// the shard.
 func (r *Recorder) readStockLevels(ctx context.Context, shard allocator.ShardID, touched map[string]rowKey) {
 	if len(touched) == 0 {
 		return
@@ -321,9 +359,10 @@ func (r *Recorder) readStockLevels(ctx context.Context, shard allocator.ShardID,
 	for sku := range touched {
 		skus = append(skus, allocator.SKU(sku))
 	}
-	responses, err := r.cfg.Node.Buckets(ctx, shardrpc.BucketsRequest{SKU: skus[0], More: skus[1:], Shards: []allocator.ShardID{shard}})
+	query := shardrpc.BucketsRequest{SKU: skus[0], More: skus[1:], Shards: []allocator.ShardID{shard}}
+	responses, err := r.cfg.Node.Buckets(ctx, query)
 	if err != nil || len(responses) != 1 || responses[0].Report == nil {
-		return // another node leads it
+		return // Another node leads the shard.
 	}
 	for i, b := range append([]allocator.BucketReport{*responses[0].Report}, responses[0].Levels...) {
 		now := &Stock{Held: int64(b.Reserved), Sold: int64(b.Committed)}
@@ -334,7 +373,8 @@ func (r *Recorder) readStockLevels(ctx context.Context, shard allocator.ShardID,
 	}
 }
 
-// saveUnitRows writes what was counted here to the disk.
+// saveUnitRows writes the unit counts and event positions to the local store, and enforces the store's retention
+// limits.
 func (r *Recorder) saveUnitRows(now time.Time) {
 	if r.cfg.Store == nil {
 		return

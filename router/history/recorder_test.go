@@ -13,7 +13,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// eventLogNode is a node with the events of one shard.
+// eventLogNode is a node that serves the events of one shard.
 type eventLogNode struct {
 	shardrpc.Node
 	*events.Log
@@ -28,10 +28,10 @@ func (s eventLogNode) Events(_ context.Context, q shardrpc.EventsRequest, take f
 }
 
 func (s eventLogNode) Buckets(context.Context, shardrpc.BucketsRequest) ([]shardrpc.BucketAnswer, error) {
-	return nil, nil // another node leads it
+	return nil, nil // Another node leads the shard.
 }
 
-// sellOneOfEach gives the events of a catalogue of which one unit each was sold, in entries of 1,000.
+// sellOneOfEach returns the events of reserving one unit of each SKU in a catalog, with 1,000 SKUs per log entry.
 func sellOneOfEach(t *testing.T, skus int) *events.Log {
 	t.Helper()
 	shard, err := ledger.New(ledger.Config{Shards: 1})
@@ -61,7 +61,8 @@ func sellOneOfEach(t *testing.T, skus int) *events.Log {
 	return sold
 }
 
-// TestRestartCountsRemainingEvents stops a node behind which more has been sold than is kept at once. The next start counts the rest.
+// TestRestartCountsRemainingEvents stops a recorder that has more events to count than fit into its memory limit.
+// The next start must count the rest, and a further start must count nothing twice.
 func TestRestartCountsRemainingEvents(t *testing.T) {
 	const rowLimit, skus = 10_000, 13_000
 	s, sold := openStore(t, t.TempDir()), sellOneOfEach(t, skus)
@@ -85,12 +86,12 @@ func TestRestartCountsRemainingEvents(t *testing.T) {
 			}
 		}
 		if counted < int64(want) || want < skus && counted == skus {
-			t.Errorf("%d units are counted, want %d", counted, want)
+			t.Errorf("%d units were counted, want at least %d, and fewer than all on the first run", counted, want)
 		}
 	}
 }
 
-// TestQueryIncludesUnflushedCounts asks for a sale of just now: nobody has to wait until it is written in its turn.
+// TestQueryIncludesUnflushedCounts checks that a query returns a sale without waiting for the periodic flush.
 func TestQueryIncludesUnflushedCounts(t *testing.T) {
 	s := openStore(t, t.TempDir())
 	defer s.Close()
@@ -105,11 +106,11 @@ func TestQueryIncludesUnflushedCounts(t *testing.T) {
 	r.Answered("c-1", "ok", time.Now())
 	rows, unreachable := r.Rows(t.Context(), Span{SKU: "c-1", To: 1 << 40})
 	if len(unreachable) > 0 || len(rows["0"]) != 1 || rows["0"][0].Held != 1 || len(rows["n1"]) != 1 {
-		t.Errorf("%+v, silent are %v", rows, unreachable)
+		t.Errorf("got the rows %+v and the unreachable nodes %v, want one row from the shard and one from n1", rows, unreachable)
 	}
 }
 
-// TestSalesBeforeTheFirstRead has a new node whose shard sold units before the recorder read its events.
+// TestSalesBeforeTheFirstRead checks that a new node counts the sales from before its recorder started.
 func TestSalesBeforeTheFirstRead(t *testing.T) {
 	s := openStore(t, t.TempDir())
 	defer s.Close()

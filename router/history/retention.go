@@ -8,27 +8,29 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Sales data and audit notes share one file. While the file is below its size limit, data expires only by age. When the
-// file is full, only the kind of data that exceeds its own part of the limit has to shrink.
+// Sales data and audit records share one file. While the file is below its size limit, data expires only by age.
+// When the file is full, only the kind of data that exceeds its own part of the limit has to shrink.
 const (
-	// secondRowsRetention is how long sales data has a row per second. historyRetention is how long sales data and notes are retained.
+	// secondRowsRetention is how long sales data has a row per second.
 	secondRowsRetention = 24 * time.Hour
-	historyRetention    = 60 * 24 * time.Hour
+	// historyRetention is how long sales data and audit records are retained.
+	historyRetention = 60 * 24 * time.Hour
 	// maxFileBytes limits the bytes in use in the file.
 	maxFileBytes = 256 << 20
-	// The notes are guaranteed 1/auditLogSizeDivisor of the limit. The rest is guaranteed to the sales data.
+	// The audit log is guaranteed 1/auditLogSizeDivisor of the limit. The rest is guaranteed to the sales data.
 	auditLogSizeDivisor = 4
-	// The current hour keeps its seconds, even in a full file, while they take at most 1/currentHourSizeDivisor of the limit.
+	// The current hour keeps its rows per second, even in a full file, while they take at most
+	// 1/currentHourSizeDivisor of the limit.
 	currentHourSizeDivisor = 4
-	// One transaction compacts or trims about 1/transactionSizeDivisor of the limit, because it holds those pages in memory
-	// and the recorder counts nothing meanwhile.
+	// One transaction compacts or trims about 1/transactionSizeDivisor of the limit, because it holds those pages
+	// in memory and the recorder counts nothing meanwhile.
 	transactionSizeDivisor = 32
 )
 
 // cleanup is one transaction that shrinks an hour of the file.
 type cleanup func(*bbolt.Tx) error
 
-// Tidy compacts and deletes data until the store is within its limits of age and size.
+// EnforceRetention compacts and deletes data until the store is within its limits of age and size.
 func (s *Store) Tidy(now time.Time) error {
 	for {
 		var next cleanup
@@ -49,19 +51,19 @@ func (s *Store) Tidy(now time.Time) error {
 func (s *Store) nextCleanup(tx *bbolt.Tx, now time.Time) cleanup {
 	seconds := oldestHour(tx, kindSecondRows)
 	minutes := oldestHour(tx, kindMinuteRows)
-	notes := oldestHour(tx, kindAuditRecords)
+	records := oldestHour(tx, kindAuditRecords)
 	step := s.maxBytes / transactionSizeDivisor
 	switch {
 	case isOlderThan(seconds, secondRowsRetention, now):
 		return compactHour(seconds, step)
 	case isOlderThan(minutes, historyRetention, now):
 		return deleteHour(minutes)
-	case isOlderThan(notes, historyRetention, now):
-		return deleteHour(notes)
+	case isOlderThan(records, historyRetention, now):
+		return deleteHour(records)
 	case bytesInUse(tx) <= s.maxBytes:
 		return nil
 	case bytesOfKind(tx, kindAuditRecords) > s.maxBytes/auditLogSizeDivisor:
-		return trimAuditRecords(notes, step)
+		return trimAuditRecords(records, step)
 	case isOlderThan(seconds, 0, now), bytesOfKind(tx, kindSecondRows) > s.maxBytes/currentHourSizeDivisor:
 		return compactHour(seconds, step)
 	case minutes != nil:
@@ -79,11 +81,12 @@ func oldestHour(tx *bbolt.Tx, kind byte) []byte {
 	return bytes.Clone(name)
 }
 
-// isOlderThan reports whether an hour ended so long ago.
+// isOlderThan reports whether the hour of a bucket ended more than age before now. It returns false for a nil name.
 func isOlderThan(name []byte, age time.Duration, now time.Time) bool {
 	return name != nil && hourStart(name).Add(time.Hour+age).Before(now)
 }
 
+// hourStart returns the start of the hour that a bucket name stands for.
 func hourStart(name []byte) time.Time {
 	return time.Unix(int64(binary.BigEndian.Uint32(name[1:]))*3600, 0)
 }
@@ -94,7 +97,8 @@ func bytesInUse(tx *bbolt.Tx) int64 {
 	return tx.Size() - int64(stats.FreePageN+stats.PendingPageN)*int64(tx.DB().Info().PageSize)
 }
 
-// bytesOfKind returns the bytes that all hours of a kind take. It visits all their pages, so call it only for a full file.
+// bytesOfKind returns the size of all hour buckets of a kind. It visits all their pages, so call it only for a full
+// file.
 func bytesOfKind(tx *bbolt.Tx, kind byte) (size int64) {
 	const lastHour = 1<<32 - 1
 	for _, hour := range listHourBuckets(tx, []byte{kind}, 0, lastHour*3600) {
@@ -108,15 +112,15 @@ func deleteHour(hour []byte) cleanup {
 	return func(tx *bbolt.Tx) error { return tx.DeleteBucket(hour) }
 }
 
-// trimAuditRecords deletes the oldest notes of an hour, until it has deleted a number of bytes or all notes of the hour.
+// trimAuditRecords deletes the oldest records of an hour, until it has deleted size bytes or the whole hour.
 func trimAuditRecords(hour []byte, size int64) cleanup {
 	return func(tx *bbolt.Tx) error {
-		notes := tx.Bucket(hour)
-		if notes == nil { // The file was corrupt, and has been replaced.
+		records := tx.Bucket(hour)
+		if records == nil { // The file was corrupt, and has been replaced.
 			return nil
 		}
 		var keys [][]byte
-		c := notes.Cursor()
+		c := records.Cursor()
 		key, note := c.First()
 		for remaining := size; key != nil && remaining > 0; key, note = c.Next() {
 			keys = append(keys, key)
@@ -125,7 +129,7 @@ func trimAuditRecords(hour []byte, size int64) cleanup {
 		if key == nil {
 			return tx.DeleteBucket(hour)
 		}
-		return deleteKeys(notes, keys)
+		return deleteKeys(records, keys)
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 // smallStore is a store with a size limit of 1 MiB, and a count of what was written to it.
 type smallStore struct {
 	*Store
-	t     *testing.T
-	notes int
+	t       *testing.T
+	records int
 }
 
 const (
@@ -30,18 +30,19 @@ func openSmallStore(t *testing.T) *smallStore {
 	return &smallStore{Store: s, t: t}
 }
 
-// write adds one sale of each of some SKUs, and some notes of 1 kB, at one second. Then it tidies the store.
-func (s *smallStore) write(at int64, skus, notes int) {
+// write adds, at one second, one sale for each of the SKUs and audit records of 1 kB each. It then enforces the
+// retention limits.
+func (s *smallStore) write(at int64, skus, records int) {
 	s.t.Helper()
-	memo := new(Memo)
+	batch := new(Memo)
 	for i := range skus {
-		memo.Rows = append(memo.Rows, Series{Key{fmt.Sprintf("sku-%04d", i), "0"}, []Row{{At: at, Held: 1, Sold: 1}}})
+		batch.Rows = append(batch.Rows, Series{Key{fmt.Sprintf("sku-%04d", i), "0"}, []Row{{At: at, Held: 1, Sold: 1}}})
 	}
-	for range notes {
-		s.notes++
-		memo.Notes = append(memo.Notes, Note{ID: fmt.Sprintf("%06d", s.notes), At: at * 1000, Op: strings.Repeat("x", 1000)})
+	for range records {
+		s.records++
+		batch.Notes = append(batch.Notes, Note{ID: fmt.Sprintf("%06d", s.records), At: at * 1000, Op: strings.Repeat("x", 1000)})
 	}
-	if err := errors.Join(s.Keep(memo, nil), s.Tidy(time.Unix(at+1, 0))); err != nil {
+	if err := errors.Join(s.Keep(batch, nil), s.Tidy(time.Unix(at+1, 0))); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -61,11 +62,11 @@ func (s *smallStore) sold(from, to int64) (units int64) {
 
 func (s *smallStore) auditLog() []Note {
 	s.t.Helper()
-	notes, err := s.Notes(&Notes{Before: MarkAt((saleStart + week) * 1000), Most: 1 << 20})
+	records, err := s.Notes(&Notes{Before: MarkAt((saleStart + week) * 1000), Most: 1 << 20})
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return notes
+	return records
 }
 
 func (s *smallStore) checkSize() {
@@ -90,8 +91,8 @@ func TestLargeSaleIsCompactedBeforeAnythingIsDeleted(t *testing.T) {
 	for minute := range int64(minutes) {
 		s.write(saleStart+60*minute+7, 300, 1)
 	}
-	if got := len(s.auditLog()); got != s.notes {
-		t.Errorf("the audit log has %d entries, want all %d", got, s.notes)
+	if got := len(s.auditLog()); got != s.records {
+		t.Errorf("the audit log has %d entries, want all %d", got, s.records)
 	}
 	if got := s.sold(0, saleStart+week); got != minutes+1 {
 		t.Errorf("the history has %d sales, want all %d", got, minutes+1)
@@ -110,11 +111,11 @@ func TestLongSaleDeletesOnlyTheOldestSales(t *testing.T) {
 	for hour := range int64(hours) {
 		s.write(saleStart+3600*hour, 1000, 1)
 	}
-	if got := len(s.auditLog()); got != s.notes {
-		t.Errorf("the audit log has %d entries, want all %d", got, s.notes)
+	if got := len(s.auditLog()); got != s.records {
+		t.Errorf("the audit log has %d entries, want all %d", got, s.records)
 	}
 	if pieces, err := s.Notes(&Notes{Before: MarkAt(saleStart * 1000), Undo: "change", Most: 9}); len(pieces) != 1 {
-		t.Errorf("found %d undo notes (error %v), want 1", len(pieces), err)
+		t.Errorf("found %d undo chunks (error %v), want 1", len(pieces), err)
 	}
 	oldest, newest := s.sold(0, saleStart+3600), s.sold(saleStart+3600*(hours-3), saleStart+week)
 	if oldest != 0 || newest != 3 {
@@ -123,14 +124,14 @@ func TestLongSaleDeletesOnlyTheOldestSales(t *testing.T) {
 	s.checkSize()
 }
 
-// TestFloodOfAuditRecordsDeletesOnlyTheOldestRecords writes all notes in one hour.
+// TestFloodOfAuditRecordsDeletesOnlyTheOldestRecords writes all records in one hour.
 func TestFloodOfAuditRecordsDeletesOnlyTheOldestRecords(t *testing.T) {
 	s := openSmallStore(t)
 	s.write(saleStart-week, 1, 0)
 	for second := range int64(30) {
 		s.write(saleStart+second, 1, 50)
-		if notes := s.auditLog(); len(notes) < min(s.notes, 100) || notes[0].ID != fmt.Sprintf("%06d", s.notes) {
-			t.Fatalf("the audit log has %d of %d entries, want at least the newest 100", len(notes), s.notes)
+		if records := s.auditLog(); len(records) < min(s.records, 100) || records[0].ID != fmt.Sprintf("%06d", s.records) {
+			t.Fatalf("the audit log has %d of %d entries, want at least the newest 100", len(records), s.records)
 		}
 	}
 	if got := s.sold(0, saleStart+week); got != 31 {

@@ -13,27 +13,29 @@ import (
 	"stockade/allocator"
 )
 
-// Row is what has become of a SKU within a second or more, as one source knows it.
+// Row contains the activity of one SKU in one second or a longer interval, as counted by one source.
 //
-// allocator.UnitChange defines the numbers of units. Rows that a release before format 6 wrote have no Returned, Settled
-// or SetAside.
+// allocator.UnitChange defines the numbers of units. Rows that a release before format 6 wrote have no Returned,
+// Settled or SetAside.
 type Row struct {
-	At       int64   `json:"t"` // its begin, in Unix time
+	At       int64   `json:"t"` // The start of the interval in Unix seconds.
 	Held     int64   `json:"h,omitempty"`
 	Sold     int64   `json:"s,omitempty"`
 	Freed    int64   `json:"f,omitempty"`
-	Came     int64   `json:"c,omitempty"` // The change of the stock on hand. Only the anchor shard reports it.
+	Came     int64   `json:"c,omitempty"` // Only the anchor shard reports it.
 	Returned int64   `json:"r,omitempty"`
 	Settled  int64   `json:"e,omitempty"`
 	SetAside int64   `json:"w,omitempty"`
-	Answers  Answers `json:"a,omitempty"` // by problem code, "ok" for reservations
-	Stock    *Stock  `json:"n,omitempty"` // of one shard, in the end
+	Answers  Answers `json:"a,omitempty"`
+	Stock    *Stock  `json:"n,omitempty"` // The shard's levels at the end of the interval, if they were read.
 }
 
-// Answers are numbers of answers by code. Rows share them, so they are never changed.
+// ResponseCounts maps a problem code, or "ok" for a successful reservation, to a number of responses. Rows share
+// these maps, so they must not be modified.
 type Answers map[string]int64
 
-// sharedSuccessCounts are the answers of nearly all rows of a catalogue, by their number: a map for each row would cost more than the rest of it.
+// sharedSuccessCounts has at index n the counts for n successful reservations and no other responses. Nearly all
+// rows of a large catalog use one of these, because a separate map would cost more than the rest of the row.
 var sharedSuccessCounts = func() (all [10]Answers) {
 	for n := range all {
 		all[n] = Answers{codeOK: int64(n)}
@@ -41,9 +43,10 @@ var sharedSuccessCounts = func() (all [10]Answers) {
 	return all
 }()
 
-// codeOK is the code of a reservation.
+// codeOK is the response code of a successful reservation.
 const codeOK = "ok"
 
+// newResponseCounts returns counts with a single code. The result may be shared.
 func newResponseCounts(code string, n int64) Answers {
 	if code == codeOK && n >= 0 && n < int64(len(sharedSuccessCounts)) {
 		return sharedSuccessCounts[n]
@@ -51,39 +54,41 @@ func newResponseCounts(code string, n int64) Answers {
 	return Answers{code: n}
 }
 
-// successCountIfOnly gives the number of reservations, if there are no other answers.
-func (a Answers) successCountIfOnly() (n int64, ok bool) {
-	n, ok = a[codeOK]
-	return n, ok && len(a) == 1
+// successCountIfOnly returns the number of successful reservations. ok is false unless that is the only code.
+func (c Answers) successCountIfOnly() (n int64, ok bool) {
+	n, ok = c[codeOK]
+	return n, ok && len(c) == 1
 }
 
-func (a Answers) plus(more Answers) Answers {
+// plus returns the sum of two counts, and modifies neither.
+func (c Answers) plus(more Answers) Answers {
 	if len(more) == 0 {
-		return a
+		return c
 	}
-	if len(a) == 0 {
+	if len(c) == 0 {
 		return more
 	}
-	if n, ok := a.successCountIfOnly(); ok {
+	if n, ok := c.successCountIfOnly(); ok {
 		if m, ok := more.successCountIfOnly(); ok {
 			return newResponseCounts(codeOK, n+m)
 		}
 	}
-	sum := maps.Clone(a)
+	sum := maps.Clone(c)
 	for code, n := range more {
 		sum[code] += n
 	}
 	return sum
 }
 
-// Stock is what a shard had of a SKU.
+// ShardStock contains the stock levels of a SKU in one shard.
 type Stock struct {
-	OnHand int64 `json:"o,omitempty"` // in all shards; only the anchor knows it
+	OnHand int64 `json:"o,omitempty"` // The total of all shards. Only the anchor shard reports it.
 	Held   int64 `json:"h,omitempty"`
 	Sold   int64 `json:"s,omitempty"`
 }
 
-// Key names who tells what of which SKU: a shard, or a process that answers requests.
+// Key identifies a series by its SKU and its source. A source is a shard number, or a process that responds to
+// requests.
 type Key struct {
 	SKU    string `json:"SKU"`
 	Source string `json:"Source"`
@@ -96,41 +101,47 @@ func (k Key) compare(other Key) int {
 	return strings.Compare(k.Source, other.Source)
 }
 
-// Note is something that somebody has done, or that has happened to a node.
+// AuditRecord is an entry of the audit log. It records an administrative action, or that a node connected or
+// disconnected.
 type Note struct {
-	ID     string            `json:"id"` // that of the request
-	At     int64             `json:"at"` // milliseconds in Unix time
+	ID     string            `json:"id"` // The request ID.
+	At     int64             `json:"at"` // In Unix milliseconds.
 	Op     string            `json:"operation"`
 	Target map[string]string `json:"target,omitempty"`
 	Who    string            `json:"who,omitempty"`
-	Before json.RawMessage   `json:"before,omitempty"` // the fields that have changed
+	Before json.RawMessage   `json:"before,omitempty"` // Before and After contain the fields that changed.
 	After  json.RawMessage   `json:"after,omitempty"`
 	Detail json.RawMessage   `json:"detail,omitempty"`
 
-	// Unknown is empty if it was done. Else nobody knows whether it was, and all attempts of the request have the same text.
+	// UnknownOutcomeKey is empty if the action is known to have taken effect. Otherwise, it has the same value for
+	// all attempts of the request, so that a reader can show them as one entry.
 	Unknown string `json:"unknown,omitempty"`
 }
 
-// mayConcernSKU reports whether the note is about a SKU, or may be: where many were changed at once not all are named.
-func (n *Note) mayConcernSKU(sku string) bool {
-	var d struct {
+// mayConcernSKU reports whether the record concerns the SKU. It also returns true for a bulk change whose record
+// does not list all SKUs.
+func (a *Note) mayConcernSKU(sku string) bool {
+	var detail struct {
 		To   string   `json:"to_sku"`
 		SKUs []string `json:"skus"`
 		More int      `json:"more_skus"`
 	}
-	return n.Target["sku"] == sku || json.Unmarshal(n.Detail, &d) == nil && (d.To == sku || d.More > 0 || slices.Contains(d.SKUs, sku))
+	if a.Target["sku"] == sku {
+		return true
+	}
+	return json.Unmarshal(a.Detail, &detail) == nil && (detail.To == sku || detail.More > 0 || slices.Contains(detail.SKUs, sku))
 }
 
-// Mark is a place in the diary: notes are in the order of their marks.
+// AuditCursor is a position in the audit log. It consists of a time and a record ID, and sorts bytewise.
 type Mark []byte
 
-// MarkAt is the place before all notes of a millisecond.
+// AuditCursorAt returns the position before all records of the given Unix millisecond.
 func MarkAt(at int64) Mark { return binary.BigEndian.AppendUint64(nil, uint64(at)) }
 
-// Mark is the place of the note.
-func (n *Note) Mark() Mark { return append(MarkAt(n.At), n.ID...) }
+// Cursor returns the position of the record, which is also its key in the store.
+func (a *Note) Mark() Mark { return append(MarkAt(a.At), a.ID...) }
 
-// add adds what a later row has of the same time.
+// add adds the counts of a later row of the same interval, and updates the stock levels to the end of that row.
 func (r *Row) add(o *Row) {
 	r.Held += o.Held
 	r.Sold += o.Sold
@@ -141,7 +152,7 @@ func (r *Row) add(o *Row) {
 	r.SetAside += o.SetAside
 	if r.Stock == nil {
 		r.Stock = o.Stock
-	} else { // what was there in the end of the first part goes on
+	} else {
 		now := *r.Stock
 		now.advance(o)
 		r.Stock = &now
@@ -155,7 +166,7 @@ func (r *Row) reservedChange() int64 { return r.Held + r.SetAside - r.Sold - r.F
 // committedChange returns by how much the committed units changed.
 func (r *Row) committedChange() int64 { return r.Sold - r.Settled }
 
-// hasSales reports whether a buyer has done something.
+// hasSales reports whether the row has requests, sales, releases or returns, rather than only stock movements.
 func (r *Row) hasSales() bool { return r.Held+r.Sold+r.Freed+r.Returned > 0 || len(r.Answers) > 0 }
 
 func sortRows(rows []Row) {
@@ -179,7 +190,7 @@ func byMinute(rows []Row) iter.Seq2[int64, []Row] {
 	}
 }
 
-// sumByStep adds up the rows of the same step, and sorts them, in place.
+// sumByStep sorts rows, and adds up those in the same interval of length step. It overwrites the input.
 func sumByStep(rows []Row, step time.Duration) []Row {
 	sortRows(rows)
 	sums := rows[:0]
@@ -195,7 +206,7 @@ func sumByStep(rows []Row, step time.Duration) []Row {
 	return sums
 }
 
-// addUnitChange adds a change of units to the row.
+// addUnitChange adds a change from a shard's events to the row.
 func (r *Row) addUnitChange(change *allocator.UnitChange) {
 	r.Held += int64(change.Reserved)
 	r.Sold += int64(change.Sold)

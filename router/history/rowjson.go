@@ -10,7 +10,8 @@ import (
 	json1 "github.com/go-json-experiment/json/v1"
 )
 
-// appendRows writes rows as encoding/json does, in a fraction of its time: each node writes one for nearly each sale of a catalogue.
+// appendRows appends rows as JSON. The output is the same as that of encoding/json, but is produced much faster.
+// This matters with a large catalog, where nearly every sale has its own row.
 func appendRows(b []byte, rows []Row) []byte {
 	b = append(b, '[')
 	for i := range rows {
@@ -36,33 +37,37 @@ func appendRows(b []byte, rows []Row) []byte {
 	return append(b, ']')
 }
 
-// successCountPrefix is how answers begin that are only reservations.
+// successCountPrefix starts the JSON of response counts that contain only successful reservations.
 const successCountPrefix = `{"` + codeOK + `":`
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (a *Answers) UnmarshalJSON(text []byte) error {
-	if rest, ok := bytes.CutPrefix(text, []byte(successCountPrefix)); ok && len(rest) == len("1}") { // it is valid JSON
-		*a = newResponseCounts(codeOK, int64(rest[0]-'0'))
+func (c *Answers) UnmarshalJSON(text []byte) error {
+	// The input is valid JSON, so the value is one digit.
+	if rest, ok := bytes.CutPrefix(text, []byte(successCountPrefix)); ok && len(rest) == len("1}") {
+		*c = newResponseCounts(codeOK, int64(rest[0]-'0'))
 		return nil
 	}
-	*a = nil // it may be shared
-	return unmarshal(text, (*map[string]int64)(a))
+	*c = nil // The old map may be shared, so it must not be reused.
+	return unmarshal(text, (*map[string]int64)(c))
 }
 
-// unmarshal reads what encoding/json has written, in half of the time that this would take.
+// unmarshal decodes the output of encoding/json, about twice as fast as that package.
 func unmarshal(text []byte, into any) error { return json2.Unmarshal(text, into, lenientJSON) }
 
-var lenientJSON = json2.JoinOptions(json1.FormatDurationAsNano(true), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+// lenientJSON makes the version 2 JSON decoder accept everything that encoding/json writes.
+var lenientJSON = json2.JoinOptions(
+	json1.FormatDurationAsNano(true), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true),
+)
 
-func appendResponseCounts(b []byte, answers Answers) []byte {
-	if n, ok := answers.successCountIfOnly(); ok {
+func appendResponseCounts(b []byte, counts Answers) []byte {
+	if n, ok := counts.successCountIfOnly(); ok {
 		return append(strconv.AppendInt(append(b, successCountPrefix...), n, 10), '}')
 	}
-	text, _ := json.Marshal(answers) // names and numbers
+	text, _ := json.Marshal(counts) // Encoding a map of numbers cannot fail.
 	return append(b, text...)
 }
 
-// appendField writes a number unless it is 0.
+// appendField appends a member of an object, unless its value is 0. The name includes its quotes and the colon.
 func appendField(b []byte, name string, n int64) []byte {
 	if n == 0 {
 		return b
@@ -70,7 +75,7 @@ func appendField(b []byte, name string, n int64) []byte {
 	return strconv.AppendInt(append(appendComma(b), name...), n, 10)
 }
 
-// appendComma writes one unless a list or an object has just begun.
+// appendComma appends a comma, unless b ends with the start of an array or an object.
 func appendComma(b []byte) []byte {
 	if last := b[len(b)-1]; last == '[' || last == '{' {
 		return b

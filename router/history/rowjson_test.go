@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestRowsAsJSON holds what is written and read against encoding/json, with which earlier releases read and write.
+// TestRowsAsJSON compares the encoding and decoding of rows with encoding/json, which earlier releases use.
 func TestRowsAsJSON(t *testing.T) {
 	same := func(rows []Row) bool {
 		want, err := json.Marshal(rows)
@@ -18,7 +18,7 @@ func TestRowsAsJSON(t *testing.T) {
 			unmarshal(want, &got) == nil && json.Unmarshal(want, &read) == nil && reflect.DeepEqual(got, read) &&
 			bytes.Equal(appendRows(nil, got), want)
 	}
-	if err := quick.Check(same, nil); err != nil { // it fills each field, also one that is added later
+	if err := quick.Check(same, nil); err != nil { // quick fills every field, including future ones.
 		t.Error(err)
 	}
 	for _, row := range []Row{
@@ -26,19 +26,19 @@ func TestRowsAsJSON(t *testing.T) {
 		{Answers: Answers{codeOK: 0}}, {Answers: Answers{codeOK: 9}}, {Answers: Answers{codeOK: 10}}, {Answers: Answers{codeOK: -1}}, {Answers: Answers{codeOK: 1, Gone: 2}},
 	} {
 		if !same([]Row{row, row}) {
-			t.Errorf("%+v is written as %s", row, appendRows(nil, []Row{row}))
+			t.Errorf("%+v was encoded as %s, want the same encoding and decoding as with encoding/json", row, appendRows(nil, []Row{row}))
 		}
 	}
 }
 
-// TestRequestRoundTrip has what the two libraries for JSON read differently by default.
+// TestRequestRoundTrip uses values that versions 1 and 2 of the JSON package treat differently by default.
 func TestRequestRoundTrip(t *testing.T) {
 	sent := request{
 		Keep: &Memo{Notes: []Note{{Before: json.RawMessage(`null`), After: json.RawMessage(`{"a":1,"a":"` + "\xff" + `"}`)}}},
 		Rows: &Span{SKU: "hat", Step: time.Minute}, Notes: &Notes{Before: MarkAt(7)},
 	}
 	var got request
-	if err := decode(encode(sent), &got); err != nil || !reflect.DeepEqual(got, sent) {
-		t.Errorf("%+v, %v", got, err)
+	if err := decodeMessage(encodeMessage(sent), &got); err != nil || !reflect.DeepEqual(got, sent) {
+		t.Errorf("the decoded request is %+v (error %v), want %+v", got, err, sent)
 	}
 }

@@ -13,56 +13,59 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// request is what nodes and routers ask a Store: to keep something, or what it knows.
+// request is a message to the Store of a node. It either writes a batch or runs a query. Only one field is set.
 type request struct {
 	Keep   *Memo   `json:"keep,omitempty"`
 	Rows   *Span   `json:"rows,omitempty"`
 	Notes  *Notes  `json:"notes,omitempty"`
 	Totals *Totals `json:"totals,omitempty"`
-	Uses   bool    `json:"uses,omitempty"`
-	Erase  string  `json:"erase,omitempty"` // a buyer, in all notes
+	Uses   bool    `json:"uses,omitempty"`  // Requests the last use of each token.
+	Erase  string  `json:"erase,omitempty"` // Erases this buyer ID from all audit records.
 }
 
-// Span asks for the rows of a SKU.
+// RowQuery selects the rows of one SKU in a time range.
 type Span struct {
 	SKU  string        `json:"SKU"`
-	From int64         `json:"From"` // in Unix time; To is not in it
+	From int64         `json:"From"` // The start in Unix seconds. To is exclusive.
 	To   int64         `json:"To"`
-	Step time.Duration `json:"Step"`
-	Kept bool          `json:"Kept,omitempty"` // what is still being counted is not needed
+	Step time.Duration `json:"Step"` // The interval by which rows are summed, at least a second.
+	// SkipFlush lets a node respond without first saving the counts that its Recorder has in memory.
+	Kept bool `json:"Kept,omitempty"`
 }
 
-// Notes asks for the newest notes of a time.
+// AuditQuery selects the newest audit records in a time range.
 type Notes struct {
-	From   int64  `json:"From"`           // in Unix time
-	Before Mark   `json:"Before"`         // they are older than this
-	SKU    string `json:"SKU,omitempty"`  // only those about it; empty: all
-	Wide   bool   `json:"Wide,omitempty"` // and those about no SKU
-	Undo   string `json:"Undo,omitempty"` // instead the pieces that take this change back
-	Most   int    `json:"Most"`
+	From   int64  `json:"From"`          // The start in Unix seconds.
+	Before Mark   `json:"Before"`        // Only records before this cursor are returned.
+	SKU    string `json:"SKU,omitempty"` // If SKU is set, only records that may concern this SKU are returned.
+	// IncludeGlobal also returns the records that have no target SKU, when SKU is set.
+	Wide bool `json:"Wide,omitempty"`
+	// If UndoChangeID is set, the undo chunks of that bulk change are returned instead of audit records.
+	Undo string `json:"Undo,omitempty"`
+	Most int    `json:"Most"`
 }
 
-// matchesSKU reports whether a note is one of those that are asked for.
-func (q *Notes) matchesSKU(n *Note) bool {
-	_, ofSKU := n.Target["sku"]
-	return q.SKU == "" || q.Wide && !ofSKU || n.mayConcernSKU(q.SKU)
+// matchesSKU reports whether a record passes the query's SKU filter.
+func (q *Notes) matchesSKU(record *Note) bool {
+	_, hasTargetSKU := record.Target["sku"]
+	return q.SKU == "" || (q.Wide && !hasTargetSKU) || record.mayConcernSKU(q.SKU)
 }
 
-// response is a Store's answer.
+// response is the result of a request. Only the field that corresponds to the query is set.
 type response struct {
-	Rows   map[string][]Row            `json:"rows,omitempty"` // by source
+	Rows   map[string][]Row            `json:"rows,omitempty"` // By source.
 	Notes  []Note                      `json:"notes,omitempty"`
-	Totals map[string]map[string][]Row `json:"totals,omitempty"` // by SKU and source
+	Totals map[string]map[string][]Row `json:"totals,omitempty"` // By SKU, then by source.
 	Uses   map[string]Use              `json:"uses,omitempty"`
 }
 
-// encode writes a question or an answer, which nodes limit in length. They have nothing but numbers, names, and JSON that was read.
-func encode(document any) []byte {
-	text, _ := json.Marshal(document)
+// encodeMessage returns a request or a response as JSON. It compresses the JSON, because nodes limit the size of messages.
+func encodeMessage(document any) []byte {
+	text, _ := json.Marshal(document) // It contains only numbers, strings and valid JSON.
 	return s2.Encode(nil, text)
 }
 
-func decode(b []byte, into any) error {
+func decodeMessage(b []byte, into any) error {
 	text, err := s2.Decode(nil, b)
 	if err != nil {
 		return err
@@ -70,13 +73,14 @@ func decode(b []byte, into any) error {
 	return unmarshal(text, into)
 }
 
-// Answer answers a question of another process, as shardrpc.Node has it.
+// HandleRequest executes an encoded request from a Recorder, and returns the encoded response. It serves the
+// History method of shardrpc.Node. A nil Store returns an error.
 func (s *Store) Answer(ctx context.Context, encoded []byte) ([]byte, error) {
 	if s == nil {
 		return nil, errors.New("history database is not open yet")
 	}
 	var q request
-	err := decode(encoded, &q)
+	err := decodeMessage(encoded, &q)
 	var result response
 	switch {
 	case err != nil:
@@ -104,12 +108,13 @@ func (s *Store) Answer(ctx context.Context, encoded []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return encode(result), nil
+	return encodeMessage(result), nil
 }
 
-// Rows asks all nodes what became of a SKU until now. silent are those that did not answer.
-func (r *Recorder) Rows(ctx context.Context, span Span) (rows map[string][]Row, unreachable []string) {
-	all, unreachable := r.queryAllNodes(ctx, request{Rows: &span})
+// QueryRows returns the rows of a SKU by source, merged from all nodes. It also lists the nodes that did not
+// respond.
+func (r *Recorder) Rows(ctx context.Context, query Span) (rows map[string][]Row, unreachable []string) {
+	all, unreachable := r.queryAllNodes(ctx, request{Rows: &query})
 	rowsByNode := make([]map[string][]Row, len(all))
 	for i := range all {
 		rowsByNode[i] = all[i].Rows
@@ -117,37 +122,39 @@ func (r *Recorder) Rows(ctx context.Context, span Span) (rows map[string][]Row, 
 	return mergeCopies(rowsByNode), unreachable
 }
 
-// Notes asks all nodes who has done what: the newest first.
-func (r *Recorder) Notes(ctx context.Context, query Notes) (notes []Note, unreachable []string) {
+// QueryAuditLog returns the matching audit records from all nodes, newest first and without duplicates. It also
+// lists the nodes that did not respond.
+func (r *Recorder) Notes(ctx context.Context, query Notes) (records []Note, unreachable []string) {
 	all, unreachable := r.queryAllNodes(ctx, request{Notes: &query})
 	for i := range all {
-		notes = append(notes, all[i].Notes...)
+		records = append(records, all[i].Notes...)
 	}
-	notes = slices.DeleteFunc(notes, func(n Note) bool { return !query.matchesKind(n.ID) }) // nodes of earlier releases give all
-	slices.SortFunc(notes, func(a, b Note) int { return bytes.Compare(b.Mark(), a.Mark()) })
-	notes = slices.CompactFunc(notes, func(a, b Note) bool { return a.ID == b.ID && a.At == b.At })
-	return notes[:min(len(notes), query.Most)], unreachable
+	// Nodes of earlier releases return audit records and undo chunks together.
+	records = slices.DeleteFunc(records, func(n Note) bool { return !query.matchesKind(n.ID) })
+	slices.SortFunc(records, func(a, b Note) int { return bytes.Compare(b.Mark(), a.Mark()) })
+	records = slices.CompactFunc(records, func(a, b Note) bool { return a.ID == b.ID && a.At == b.At })
+	return records[:min(len(records), query.Most)], unreachable
 }
 
-// Erase has all nodes forget a buyer in what somebody has done. silent are those that did not answer.
+// EraseBuyer removes a buyer ID from the audit records on all nodes. It returns the nodes that did not respond.
 func (r *Recorder) Erase(ctx context.Context, buyer string) (unreachable []string) {
 	if r == nil {
 		return nil
 	}
-	r.sendBatch(r.takeBatch()) // what was done just now
+	r.sendBatch(r.takeBatch()) // Records that are still in memory may name the buyer too.
 	_, unreachable = r.queryAllNodes(ctx, request{Erase: buyer})
 	return unreachable
 }
 
-// queryAllNodes queries all nodes. The responses are in the order of the node IDs, so that every reader breaks ties between
-// copies in the same way. A nil Recorder returns nothing.
+// queryAllNodes sends a request to all nodes in parallel. The responses are in the order of the node IDs, so that
+// every reader breaks ties between copies in the same way. A nil Recorder returns nothing.
 func (r *Recorder) queryAllNodes(ctx context.Context, q request) (all []response, unreachable []string) {
 	if r == nil {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*requestTimeout)
 	defer cancel()
-	encoded := encode(q)
+	encoded := encodeMessage(q)
 	nodes := r.cfg.Nodes()
 	ids := slices.Sorted(maps.Keys(nodes))
 	responses := make([]response, len(ids))
@@ -157,7 +164,7 @@ func (r *Recorder) queryAllNodes(ctx context.Context, q request) (all []response
 		requests.Go(func() {
 			body, err := nodes[id].History(ctx, encoded)
 			if err == nil {
-				err = decode(body, &responses[i])
+				err = decodeMessage(body, &responses[i])
 			}
 			errs[i] = err
 		})

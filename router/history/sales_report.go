@@ -10,24 +10,26 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Totals asks for the rows of all SKUs of a time, in the order of their names and in long steps.
+// TotalsQuery selects one page of SKUs in the order of their names, with their rows in a time range.
 type Totals struct {
-	From  int64         `json:"From"` // in Unix time; To is not in it
+	From  int64         `json:"From"` // The start in Unix seconds. To is exclusive.
 	To    int64         `json:"To"`
 	Step  time.Duration `json:"Step"`
-	After string        `json:"After"` // the SKUs are behind this one
+	After string        `json:"After"` // The page starts after this SKU.
 	Most  int           `json:"Most"`
 }
 
-// salesReportSteps is into how many steps a time is divided. A node that was away for a part of one is outweighed by one that was not.
+// salesReportSteps is the number of intervals into which a report divides its time range. Copies are merged per
+// interval, so the gap of a node that was down is filled from another node.
 const salesReportSteps = 24
 
-// Totals gives rows by SKU and source.
+// ReadTotals returns this node's rows for one page of SKUs, by SKU and source.
 func (s *Store) Totals(query *Totals) (found map[string]map[string][]Row, err error) {
 	found = make(map[string]map[string][]Row)
 	err = s.flushAndView(func(tx *bbolt.Tx) error {
 		for _, sku := range listSKUs(tx, query) {
-			if found[sku], err = readRows(tx, &Span{SKU: sku, From: query.From, To: query.To, Step: query.Step}); err != nil {
+			found[sku], err = readRows(tx, &Span{SKU: sku, From: query.From, To: query.To, Step: query.Step})
+			if err != nil {
 				return err
 			}
 		}
@@ -36,13 +38,14 @@ func (s *Store) Totals(query *Totals) (found map[string]map[string][]Row, err er
 	return found, err
 }
 
-// listSKUs gives the first SKUs that the hours of a time have.
+// listSKUs returns one page of the SKUs that have rows in the hours that overlap the query's range.
 func listSKUs(tx *bbolt.Tx, query *Totals) []string {
 	all := make(map[string]bool)
 	for _, hour := range listHourBuckets(tx, []byte{kindMinuteRows, kindSecondRows}, query.From, query.To) {
-		c, last := tx.Bucket(hour).Cursor(), query.After
+		c := tx.Bucket(hour).Cursor()
+		last := query.After
 		for range query.Most {
-			k, _ := c.Seek([]byte(last + "\x01")) // behind all rows of that SKU
+			k, _ := c.Seek([]byte(last + "\x01")) // Skip all rows of the previous SKU.
 			if k == nil {
 				break
 			}
@@ -54,18 +57,22 @@ func listSKUs(tx *bbolt.Tx, query *Totals) []string {
 	return slices.Sorted(maps.Keys(all))[:min(len(all), query.Most)]
 }
 
-// Sale is what all nodes know of a SKU in some time.
+// SKUSales contains the activity of one SKU in a time range.
 type Sale struct {
 	SKU   string
-	Steps []Row // of all sources together
+	Steps []Row // One row per interval, summed over all sources.
 	Step  time.Duration
 }
 
-// Sales asks all nodes for the SKUs that somebody has asked for within a time: so many at most, behind one. next is the SKU to go on behind;
-// "": there are no more.
-func (r *Recorder) Sales(ctx context.Context, span Span, after string, limit int) (sales []Sale, next string, unreachable []string) {
-	step := (time.Duration(span.To-span.From) * time.Second / salesReportSteps).Truncate(time.Minute) + time.Minute
-	all, unreachable := r.queryAllNodes(ctx, request{Totals: &Totals{From: span.From, To: span.To, Step: step, After: after, Most: limit}})
+// QuerySales returns one page of the SKUs that had sales activity in a time range, merged from all nodes. The page
+// covers up to limit SKUs after the given one. next is the value of after for the next page, or empty on the last
+// page. It also lists the nodes that did not respond.
+func (r *Recorder) Sales(
+	ctx context.Context, period Span, after string, limit int,
+) (sales []Sale, next string, unreachable []string) {
+	step := (time.Duration(period.To-period.From) * time.Second / salesReportSteps).Truncate(time.Minute) + time.Minute
+	query := &Totals{From: period.From, To: period.To, Step: step, After: after, Most: limit}
+	all, unreachable := r.queryAllNodes(ctx, request{Totals: query})
 	rowsBySKU := make(map[string][]map[string][]Row)
 	for i := range all {
 		for sku, rows := range all[i].Totals {
@@ -74,28 +81,36 @@ func (r *Recorder) Sales(ctx context.Context, span Span, after string, limit int
 	}
 	skus := slices.Sorted(maps.Keys(rowsBySKU))
 	if len(skus) >= limit {
-		skus, next = skus[:limit], skus[limit-1]
+		skus = skus[:limit]
+		next = skus[limit-1]
 	}
 	for _, sku := range skus {
-		if steps := sumByStep(slices.Concat(slices.Collect(maps.Values(mergeCopies(rowsBySKU[sku])))...), step); slices.ContainsFunc(steps, func(r Row) bool { return r.hasSales() }) {
+		var rows []Row
+		for _, ofSource := range mergeCopies(rowsBySKU[sku]) {
+			rows = append(rows, ofSource...)
+		}
+		steps := sumByStep(rows, step)
+		if slices.ContainsFunc(steps, func(r Row) bool { return r.hasSales() }) {
 			sales = append(sales, Sale{SKU: sku, Steps: steps, Step: step})
 		}
 	}
 	return sales, next, unreachable
 }
 
-// Gone is the code of a refusal for lack of units.
+// CodeInsufficientStock is the response code of a request that was rejected because too few units were available.
 const Gone = "insufficient-stock"
 
-// Suspects are the times, the earliest first, in which the last unit may have gone: those with the last holds before a refusal or units that come
-// and, if none is left, the last of all.
-func (s *Sale) Suspects(available int64) (spans []Span) {
+// SellOutWindows returns queries for the intervals in which the SKU may have sold out, earliest first. These are
+// the last two intervals with reservations up to each rejection, release or restock. If no units are available now,
+// the last interval with reservations is included too.
+func (s *Sale) Suspects(available int64) (windows []Span) {
 	const maxWindows = 8
 	var reservationSteps []int64
 	addLastSteps := func(last int) {
 		for _, at := range reservationSteps[max(0, len(reservationSteps)-last):] {
-			if len(spans) == 0 || spans[len(spans)-1].From < at {
-				spans = append(spans, Span{SKU: s.SKU, From: at, To: at + int64(s.Step/time.Second), Step: time.Second, Kept: true})
+			if len(windows) == 0 || windows[len(windows)-1].From < at {
+				end := at + int64(s.Step/time.Second)
+				windows = append(windows, Span{SKU: s.SKU, From: at, To: end, Step: time.Second, Kept: true})
 			}
 		}
 	}
@@ -104,12 +119,12 @@ func (s *Sale) Suspects(available int64) (spans []Span) {
 			reservationSteps = append(reservationSteps, r.At)
 		}
 		replenished := max(0, r.Came+r.Settled) // Restocks and returns. A shipment adds up to zero.
-		if r.Answers[Gone]+r.Freed+replenished > 0 && len(spans) < maxWindows {
+		if r.Answers[Gone]+r.Freed+replenished > 0 && len(windows) < maxWindows {
 			addLastSteps(2)
 		}
 	}
 	if available == 0 {
 		addLastSteps(1)
 	}
-	return spans
+	return windows
 }

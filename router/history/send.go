@@ -10,10 +10,10 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// sendBatch sends a memo of this process to the nodes that store it. It sets the source of the rows and sends them to the
-// nodes that placeRows chooses. Audit notes and token uses go to all nodes.
-func (r *Recorder) sendBatch(m *Memo) {
-	if m.isEmpty() {
+// sendBatch sends a batch of this process to the nodes that store it. It sets the source of the rows and sends them
+// to the nodes that placeRows chooses. Audit records and token uses go to all nodes.
+func (r *Recorder) sendBatch(batch *Memo) {
+	if batch.isEmpty() {
 		return
 	}
 	nodes := r.cfg.Nodes()
@@ -22,34 +22,36 @@ func (r *Recorder) sendBatch(m *Memo) {
 		zones = r.cfg.Zones()
 	}
 	chosen := placeRows(r.cfg.Self, nodes, zones)
-	for i := range m.Rows {
-		m.Rows[i].Source = chosen.source
+	for i := range batch.Rows {
+		batch.Rows[i].Source = chosen.source
 	}
 	if len(chosen.targets) == len(nodes) {
-		sendInParts(m, nodes, chosen.targets, nil)
+		sendInParts(batch, nodes, chosen.targets, nil)
 		return
 	}
 	var sending sync.WaitGroup
-	sending.Go(func() { sendInParts(&Memo{Notes: m.Notes, Uses: m.Uses}, nodes, slices.Collect(maps.Keys(nodes)), nil) })
-	sendInParts(&Memo{Rows: m.Rows}, nodes, chosen.targets, chosen.spares)
+	sending.Go(func() {
+		sendInParts(&Memo{Notes: batch.Notes, Uses: batch.Uses}, nodes, slices.Collect(maps.Keys(nodes)), nil)
+	})
+	sendInParts(&Memo{Rows: batch.Rows}, nodes, chosen.targets, chosen.spares)
 	sending.Wait()
 }
 
-// sendInParts delivers a memo to the targets, in parts if it is too long for one request. For each target that fails to
-// acknowledge a part, one spare receives that part.
+// sendInParts sends a batch to the targets, and splits it if it is too long for one request. For each target that
+// fails to acknowledge a part, one spare receives that part.
 //
-// No node receives a part twice. A request that timed out may have been stored, and a retry would add its rows again.
-// An additional copy on a spare is harmless, because readers count only one copy of a source's rows.
-func sendInParts(m *Memo, nodes map[shardrpc.NodeID]shardrpc.Node, targets, spares []shardrpc.NodeID) {
-	if m.isEmpty() {
+// No node receives a part twice. A request that timed out may have been stored, and a retry would add its rows
+// again. An additional copy on a spare is harmless, because readers count only one copy of a source's rows.
+func sendInParts(batch *Memo, nodes map[shardrpc.NodeID]shardrpc.Node, targets, spares []shardrpc.NodeID) {
+	if batch.isEmpty() {
 		return
 	}
-	request := encode(request{Keep: m})
-	rows := (len(m.Rows) + 1) / 2
-	notes := len(m.Notes) / 2
-	if len(request) > shardrpc.MaxHistory && rows+notes < len(m.Rows)+len(m.Notes) {
-		sendInParts(&Memo{Rows: m.Rows[:rows], Notes: m.Notes[:notes]}, nodes, targets, spares)
-		sendInParts(&Memo{Rows: m.Rows[rows:], Notes: m.Notes[notes:], Uses: m.Uses}, nodes, targets, spares)
+	request := encodeMessage(request{Keep: batch})
+	rows := (len(batch.Rows) + 1) / 2
+	records := len(batch.Notes) / 2
+	if len(request) > shardrpc.MaxHistory && rows+records < len(batch.Rows)+len(batch.Notes) {
+		sendInParts(&Memo{Rows: batch.Rows[:rows], Notes: batch.Notes[:records]}, nodes, targets, spares)
+		sendInParts(&Memo{Rows: batch.Rows[rows:], Notes: batch.Notes[records:], Uses: batch.Uses}, nodes, targets, spares)
 		return
 	}
 	failed := sendToNodes(request, nodes, targets)
@@ -58,7 +60,8 @@ func sendInParts(m *Memo, nodes map[shardrpc.NodeID]shardrpc.Node, targets, spar
 	}
 }
 
-// sendToNodes sends a request to the targets in parallel. It returns how many did not acknowledge it within requestTimeout.
+// sendToNodes sends a request to the targets in parallel. It returns how many did not acknowledge it within
+// requestTimeout.
 func sendToNodes(request []byte, nodes map[shardrpc.NodeID]shardrpc.Node, targets []shardrpc.NodeID) int {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()

@@ -27,31 +27,34 @@ const (
 	lockTimeout = time.Second
 )
 
-// The file has a bucket for each hour, which begins with the kind and has the hour since 1970 behind it. In it the rows
-// are by SKU, source and, while there is one for each second, minute. A 0 is between the parts: no SKU has one.
+// The file has one bucket for each kind of data and hour. The name of a bucket is the kind, followed by the hours
+// since 1970 as a big-endian uint32.
+//
+// The key of a list of rows consists of the SKU, the source and the minute of the hour, separated by zero bytes,
+// which no SKU contains. In a bucket of rows per minute, the minute is always 0.
 const (
 	kindSecondRows   = 's'
 	kindMinuteRows   = 'm'
-	kindAuditRecords = 'n' // of who did what: by time and id
+	kindAuditRecords = 'n' // The keys are audit cursors.
 )
 
-// positionsBucket has how far the events of each shard are counted.
+// positionsBucket stores, for each shard, the log index from which events remain to be counted.
 var positionsBucket = []byte("places")
 
-// Store keeps a node's part of the history. It is safe for concurrent use.
+// Store keeps a node's part of the sales history and the audit log in a bbolt file. It is safe for concurrent use.
 type Store struct {
 	path     string
 	log      *slog.Logger
-	maxBytes int64 // bytes that may be in use
+	maxBytes int64 // The limit for the bytes in use in the file.
 
-	recorder atomic.Pointer[Recorder] // has what is not kept yet; nil: nobody
+	recorder atomic.Pointer[Recorder] // The local Recorder, if any. Queries flush it first.
 	buffer   writeBuffer
 
 	writeMu sync.Mutex
-	db      atomic.Pointer[bbolt.DB] // changed only with writing
+	db      atomic.Pointer[bbolt.DB] // It is replaced only while writeMu is held.
 }
 
-// OpenStore opens the store of a data directory.
+// OpenStore opens or creates the store in a data directory. It replaces a corrupt file with an empty one.
 func OpenStore(dir string, log *slog.Logger) (*Store, error) {
 	s := &Store{path: filepath.Join(dir, fileName), log: log, maxBytes: maxFileBytes}
 	err := s.open()
@@ -74,7 +77,7 @@ func (s *Store) open() error {
 	})
 }
 
-// Close closes the file. A nil Store has none.
+// Close flushes the write buffer and closes the file. A nil Store does nothing.
 func (s *Store) Close() error {
 	if s == nil {
 		return nil
@@ -82,12 +85,15 @@ func (s *Store) Close() error {
 	return errors.Join(s.flushBuffer(), s.db.Load().Close())
 }
 
-// isCorruption reports whether an error says that the file can't be read.
+// isCorruption reports whether an error means that the file is corrupt or has an unsupported format.
 func isCorruption(err error) bool {
-	return errors.Is(err, bbolterrors.ErrInvalid) || errors.Is(err, bbolterrors.ErrChecksum) || errors.Is(err, bbolterrors.ErrVersionMismatch)
+	return errors.Is(err, bbolterrors.ErrInvalid) ||
+		errors.Is(err, bbolterrors.ErrChecksum) ||
+		errors.Is(err, bbolterrors.ErrVersionMismatch)
 }
 
-// recoverCorruption makes an error of what bbolt panics with when it comes to a damaged page, or to one that is not there.
+// recoverCorruption runs work, and converts a panic or a memory fault to a corruption error. bbolt panics or faults
+// when it reaches a corrupt or missing page.
 func recoverCorruption(work func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -98,27 +104,28 @@ func recoverCorruption(work func() error) (err error) {
 	return work()
 }
 
-// view reads the file.
+// view runs a read-only transaction. If the file is corrupt, it replaces the file and returns the error.
 func (s *Store) view(read func(*bbolt.Tx) error) error {
 	db := s.db.Load()
 	err := recoverCorruption(func() error { return db.View(read) })
 	if isCorruption(err) {
 		s.writeMu.Lock()
 		defer s.writeMu.Unlock()
-		if s.db.Load() == db { // else it was renewed meanwhile
+		if s.db.Load() == db { // Otherwise, another caller has replaced the file.
 			err = errors.Join(err, s.replaceCorruptFile(err))
 		}
 	}
 	return err
 }
 
-// flushAndView reads the file with all rows that were told. If these can't be written, as on a full disk, the others are still read.
+// flushAndView flushes the write buffer, and then calls view. If the flush fails, as on a full disk, it still reads
+// the rows that are in the file.
 func (s *Store) flushAndView(read func(*bbolt.Tx) error) error {
 	s.flushBufferOrLog()
 	return s.view(read)
 }
 
-// update changes the file.
+// update runs a read-write transaction. If the file is corrupt, it replaces the file and returns the error.
 func (s *Store) update(change func(*bbolt.Tx) error) error {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
@@ -129,8 +136,10 @@ func (s *Store) update(change func(*bbolt.Tx) error) error {
 	return err
 }
 
-// replaceCorruptFile puts a damaged file aside, and begins a new one: no sale waits for its history, and the other nodes have the same.
-// The old one stays open, for others may be reading it, and after a panic its locks may never be free.
+// replaceCorruptFile renames a corrupt file, and opens an empty one. This is acceptable because no sale depends on
+// the history, and other nodes have copies.
+//
+// The old file stays open. Other goroutines may be reading it, and after a panic its locks may never be released.
 func (s *Store) replaceCorruptFile(cause error) error {
 	s.log.Warn("history database is corrupt; starting a new one (other nodes keep their own history)", "error", cause, "old", s.path+".damaged")
 	if err := os.Rename(s.path, s.path+".damaged"); err != nil {
@@ -139,6 +148,7 @@ func (s *Store) replaceCorruptFile(cause error) error {
 	return s.open()
 }
 
+// hourBucketName returns the name of the bucket for a kind of data at a time in Unix seconds.
 func hourBucketName(kind byte, at int64) []byte {
 	return binary.BigEndian.AppendUint32([]byte{kind}, uint32(at/3600))
 }
@@ -148,30 +158,31 @@ func appendRowKey(b []byte, k Key, minute int64) []byte {
 	return append(append(b, k.Source...), 0, byte(minute%60))
 }
 
-// Keep adds rows and notes, and how far the shards' events are counted with them.
-func (s *Store) Keep(m *Memo, positions map[string]events.Position) error {
-	if m.isEmpty() {
+// WriteBatch adds a batch to the file. It saves the shards' event positions in the same transaction, so that each
+// event is counted once. It does nothing if the batch is empty.
+func (s *Store) Keep(batch *Memo, positions map[string]events.Position) error {
+	if batch.isEmpty() {
 		return nil
 	}
 	return s.update(func(tx *bbolt.Tx) error {
-		if err := putRows(tx, m.Rows); err != nil {
+		if err := putRows(tx, batch.Rows); err != nil {
 			return err
 		}
-		for _, n := range m.Notes {
+		for _, n := range batch.Notes {
 			b, err := tx.CreateBucketIfNotExists(hourBucketName(kindAuditRecords, n.At/1000))
 			if err != nil {
 				return err
 			}
-			text, _ := json.Marshal(n) // it was JSON before
+			text, _ := json.Marshal(n) // The record contains only valid JSON.
 			if err := b.Put(n.Mark(), text); err != nil {
 				return err
 			}
 		}
-		return errors.Join(putTokenUses(tx, m.Uses), putPositions(tx, positions))
+		return errors.Join(putTokenUses(tx, batch.Uses), putPositions(tx, positions))
 	})
 }
 
-// putRows adds rows to the seconds. It sorts those of each series.
+// putRows adds rows to the buckets of rows per second. It sorts the rows of each series in place.
 func putRows(tx *bbolt.Tx, all []Series) error {
 	var c *bbolt.Cursor
 	var hour int64
@@ -205,11 +216,11 @@ func putPositions(tx *bbolt.Tx, positions map[string]events.Position) error {
 	return err
 }
 
-// Place returns the position up to which the events of a shard are counted. If none are counted, it returns the position
-// of the shard's first log entry.
+// EventPosition returns the position up to which the events of a shard are counted. If none are counted, it returns
+// the position of the shard's first log entry.
 func (s *Store) Place(shard string) (at events.Position) {
 	at = events.Position{Index: 1}
-	_ = s.view(func(tx *bbolt.Tx) error { // of a damaged file nothing is known
+	_ = s.view(func(tx *bbolt.Tx) error { // After an error, counting starts from the first entry.
 		if b := tx.Bucket(positionsBucket); b != nil {
 			if v := b.Get([]byte(shard)); len(v) == 8 {
 				at = events.Position{Index: binary.BigEndian.Uint64(v)}
@@ -220,7 +231,8 @@ func (s *Store) Place(shard string) (at events.Position) {
 	return at
 }
 
-// addRows adds rows to those of a key. It looks for them with a cursor of the bucket, since Get would make one each time.
+// addRows adds rows to those stored under a key, summed by step. It takes a cursor because Bucket.Get would
+// allocate one for each call.
 func addRows(c *bbolt.Cursor, key []byte, rows []Row, step time.Duration) error {
 	var rowBuffer [2]Row
 	var textBuffer [256]byte
@@ -246,21 +258,24 @@ func decodeRows(value []byte) (rows []Row, err error) {
 	return rows, nil
 }
 
-// Rows gives the rows of a SKU by source.
-func (s *Store) Rows(span *Span) (found map[string][]Row, err error) {
+// ReadRows returns this node's rows of a SKU, by source.
+func (s *Store) Rows(query *Span) (found map[string][]Row, err error) {
 	err = s.flushAndView(func(tx *bbolt.Tx) (err error) {
-		found, err = readRows(tx, span)
+		found, err = readRows(tx, query)
 		return err
 	})
 	return found, err
 }
 
-func readRows(tx *bbolt.Tx, span *Span) (map[string][]Row, error) {
-	found, prefix, step := make(map[string][]Row), []byte(span.SKU+"\x00"), max(span.Step, time.Second)
-	for _, hour := range listHourBuckets(tx, []byte{kindMinuteRows, kindSecondRows}, span.From, span.To) {
+func readRows(tx *bbolt.Tx, query *Span) (map[string][]Row, error) {
+	found := make(map[string][]Row)
+	prefix := []byte(query.SKU + "\x00")
+	step := max(query.Step, time.Second)
+	for _, hour := range listHourBuckets(tx, []byte{kindMinuteRows, kindSecondRows}, query.From, query.To) {
 		c := tx.Bucket(hour).Cursor()
 		for k, v := c.Seek(prefix); bytes.HasPrefix(k, prefix); k, v = c.Next() {
-			if minute := hourStart(hour).Unix() + 60*int64(k[len(k)-1]); hour[0] == kindSecondRows && (minute+60 <= span.From || minute >= span.To) {
+			minute := hourStart(hour).Unix() + 60*int64(k[len(k)-1])
+			if hour[0] == kindSecondRows && (minute+60 <= query.From || minute >= query.To) {
 				continue
 			}
 			rows, err := decodeRows(v)
@@ -268,7 +283,8 @@ func readRows(tx *bbolt.Tx, span *Span) (map[string][]Row, error) {
 				return nil, err
 			}
 			source := string(k[len(prefix) : len(k)-2])
-			if rows = slices.DeleteFunc(rows, func(r Row) bool { return r.At < span.From || r.At >= span.To }); len(rows) > 0 {
+			rows = slices.DeleteFunc(rows, func(r Row) bool { return r.At < query.From || r.At >= query.To })
+			if len(rows) > 0 {
 				found[source] = append(found[source], sumByStep(rows, step)...)
 			}
 		}
@@ -279,13 +295,14 @@ func readRows(tx *bbolt.Tx, span *Span) (map[string][]Row, error) {
 	return found, nil
 }
 
-// Notes gives the newest ones first.
+// ReadAuditLog returns this node's matching audit records, newest first.
 func (s *Store) Notes(query *Notes) (all []Note, err error) {
 	if len(query.Before) < len(MarkAt(0)) {
 		return nil, errors.New("audit log cursor is too short")
 	}
 	err = s.view(func(tx *bbolt.Tx) error {
-		from, to := MarkAt(query.From*1000), int64(binary.BigEndian.Uint64(query.Before)/1000)
+		from := MarkAt(query.From * 1000)
+		to := int64(binary.BigEndian.Uint64(query.Before) / 1000)
 		for _, hour := range slices.Backward(listHourBuckets(tx, []byte{kindAuditRecords}, query.From, to)) {
 			c := tx.Bucket(hour).Cursor()
 			var k, v []byte
@@ -295,7 +312,8 @@ func (s *Store) Notes(query *Notes) (all []Note, err error) {
 				k, v = c.Prev()
 			}
 			for ; bytes.Compare(k, from) >= 0 && len(all) < query.Most; k, v = c.Prev() {
-				if !query.matchesKind(string(k[min(len(k), len(from)):])) {
+				id := string(k[min(len(k), len(from)):]) // The ID follows the time in the key.
+				if !query.matchesKind(id) {
 					continue
 				}
 				var n Note
@@ -312,11 +330,15 @@ func (s *Store) Notes(query *Notes) (all []Note, err error) {
 	return all, err
 }
 
-// listHourBuckets are the buckets of some kinds that have something of a time.
+// listHourBuckets returns the names of the buckets of the given kinds that overlap a range of Unix seconds.
 func listHourBuckets(tx *bbolt.Tx, kinds []byte, from, to int64) (names [][]byte) {
 	for _, kind := range kinds {
 		c := tx.Cursor()
-		for name, _ := c.Seek(hourBucketName(kind, from)); len(name) == 5 && name[0] == kind && bytes.Compare(name, hourBucketName(kind, to)) <= 0; name, _ = c.Next() {
+		last := hourBucketName(kind, to)
+		for name, _ := c.Seek(hourBucketName(kind, from)); len(name) == 5 && name[0] == kind; name, _ = c.Next() {
+			if bytes.Compare(name, last) > 0 {
+				break
+			}
 			names = append(names, name)
 		}
 	}

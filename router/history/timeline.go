@@ -11,20 +11,22 @@ import (
 	"stockade/router/api"
 )
 
-// Levels asks all nodes what became of a SKU within a time. now is what there is of it at present.
-func (r *Recorder) Levels(ctx context.Context, span Span, now api.SKU) (data []api.HistoryRow, unreachable []string) {
-	rows, unreachable := r.Rows(ctx, span)
+// QueryTimeline returns the sales and stock levels of a SKU in a time range, merged from all nodes. now is the
+// SKU's current state. It also lists the nodes that did not respond.
+func (r *Recorder) Levels(ctx context.Context, query Span, now api.SKU) (data []api.HistoryRow, unreachable []string) {
+	rows, unreachable := r.Rows(ctx, query)
 	lacksStockReading := func(b api.Bucket) bool {
 		return !slices.ContainsFunc(rows[strconv.Itoa(b.Shard)], func(r Row) bool { return r.Stock != nil })
 	}
-	if end := time.Now().Unix() + 1; span.To < end && slices.ContainsFunc(now.Buckets, lacksStockReading) {
-		later, _ := r.Rows(ctx, Span{SKU: span.SKU, From: span.To, To: end, Step: time.Hour, Kept: span.Kept})
+	// If a shard has no stock reading in the range, its levels are derived by undoing all later changes.
+	if end := time.Now().Unix() + 1; query.To < end && slices.ContainsFunc(now.Buckets, lacksStockReading) {
+		later, _ := r.Rows(ctx, Span{SKU: query.SKU, From: query.To, To: end, Step: time.Hour, Kept: query.Kept})
 		now = rewindSKU(now, later)
 	}
 	return Of(rows, &now), unreachable
 }
 
-// rewindSKU is a SKU before some rows that reach up to the present.
+// rewindSKU returns the state that a SKU had before the given rows. The rows must extend to the present.
 func rewindSKU(now api.SKU, later map[string][]Row) api.SKU {
 	now.Buckets = slices.Clone(now.Buckets)
 	for i := range now.Buckets {
@@ -38,10 +40,11 @@ func rewindSKU(now api.SKU, later map[string][]Row) api.SKU {
 	return now
 }
 
-// Of combines the rows of all sources into one time series with stock levels. now is the SKU's current state. The series
-// includes the rows that have only stock movements.
+// BuildTimeline combines the rows of all sources into one time series with stock levels. now is the SKU's state
+// after the last row. The series includes the rows that have only stock movements.
 func Of(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
-	byTime, onHandChanges := make(map[int64]*api.HistoryRow), make(map[int64]int64)
+	byTime := make(map[int64]*api.HistoryRow)
+	onHandChanges := make(map[int64]int64)
 	for _, series := range rows {
 		for i := range series {
 			r := &series[i]
@@ -50,7 +53,9 @@ func Of(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
 				sum = &api.HistoryRow{At: api.Time(r.At * 1000), Answers: make(map[string]int64)}
 				byTime[r.At] = sum
 			}
-			sum.Held, sum.Sold, sum.Freed = sum.Held+r.Held, sum.Sold+r.Sold, sum.Freed+r.Freed
+			sum.Held += r.Held
+			sum.Sold += r.Sold
+			sum.Freed += r.Freed
 			sum.Returned += r.Returned
 			onHandChanges[r.At] += r.Came
 			for code, n := range r.Answers {
@@ -67,14 +72,19 @@ func Of(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
 				s.advance(&series[0])
 				series = series[1:]
 			}
-			byTime[t].Reserved, byTime[t].Committed, byTime[t].OnHand = byTime[t].Reserved+s.Held, byTime[t].Committed+s.Sold, max(byTime[t].OnHand, s.OnHand)
+			sum := byTime[t]
+			sum.Reserved += s.Held
+			sum.Committed += s.Sold
+			sum.OnHand = max(sum.OnHand, s.OnHand)
 		}
 	}
-	onHand := now.OnHand + now.Short // where no leader has looked, it is what came later, less what came in between
+	// A row without a reading of the stock on hand gets the next row's value, minus the change in between.
+	onHand := now.OnHand + now.Short
 	for _, t := range slices.Backward(times) {
 		r := byTime[t]
 		r.OnHand = cmp.Or(r.OnHand, max(0, onHand))
-		r.Available, onHand = max(0, r.OnHand+now.BackorderLimit-r.Reserved-r.Committed-now.SafetyStock), r.OnHand-onHandChanges[t]
+		r.Available = max(0, r.OnHand+now.BackorderLimit-r.Reserved-r.Committed-now.SafetyStock)
+		onHand = r.OnHand - onHandChanges[t]
 		data = append(data, *r)
 	}
 	slices.Reverse(data)
@@ -86,15 +96,17 @@ func HasSales(r api.HistoryRow) bool {
 	return r.Held+r.Sold+r.Freed+r.Returned > 0 || len(r.Answers) > 0
 }
 
-// Sum adds up the rows of each interval, and takes the stock levels from the interval's last row. It omits the intervals
-// that have only stock movements. The step must not be shorter than the step of the rows.
+// SumByInterval adds up the rows of each interval, and takes the stock levels from the interval's last row. It
+// omits the intervals that have only stock movements. The step must not be shorter than the step of the rows.
 func Sum(rows []api.HistoryRow, step time.Duration) []api.HistoryRow {
 	sums := []api.HistoryRow{}
 	for _, r := range rows {
 		r.At -= r.At % api.Time(step.Milliseconds())
 		if n := len(sums); n > 0 && sums[n-1].At == r.At {
 			sum := sums[n-1]
-			r.Held, r.Sold, r.Freed = r.Held+sum.Held, r.Sold+sum.Sold, r.Freed+sum.Freed
+			r.Held += sum.Held
+			r.Sold += sum.Sold
+			r.Freed += sum.Freed
 			r.Returned += sum.Returned
 			for code, n := range r.Answers {
 				sum.Answers[code] += n
@@ -108,8 +120,8 @@ func Sum(rows []api.HistoryRow, step time.Duration) []api.HistoryRow {
 	return slices.DeleteFunc(sums, func(r api.HistoryRow) bool { return !HasSales(r) })
 }
 
-// stockBeforeRows is what a shard had before its first row: what it had at the first look, less what had happened until then.
-// now is what it has at present, if nothing has happened since.
+// stockBeforeRows returns a shard's stock before its first row. It takes the first stock reading in the rows, and
+// undoes the changes up to that reading. If no row has a reading, it starts from now, the stock after the last row.
 func stockBeforeRows(series []Row, now Stock) Stock {
 	var since Stock
 	var onHandChange int64
@@ -128,7 +140,7 @@ func stockBeforeRows(series []Row, now Stock) Stock {
 	return Stock{OnHand: now.OnHand, Held: max(0, now.Held-since.Held), Sold: max(0, now.Sold-since.Sold)}
 }
 
-// advance advances the stock to the end of a row. An OnHand of zero may mean that the value is unknown.
+// advance updates the stock to the end of a row. An OnHand of zero may mean that the value is unknown.
 func (s *Stock) advance(r *Row) {
 	if s.OnHand != 0 {
 		s.OnHand = max(0, s.OnHand+r.Came)

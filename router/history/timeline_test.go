@@ -7,7 +7,7 @@ import (
 	"stockade/router/api"
 )
 
-// TestLevelsAtTheEndOfAnInterval has stock movements after the last request of a minute.
+// TestLevelsAtTheEndOfAnInterval checks that the levels include stock movements after the last request of a minute.
 func TestLevelsAtTheEndOfAnInterval(t *testing.T) {
 	sale := Row{At: 1, Held: 5, Sold: 5, Stock: &Stock{OnHand: 5, Sold: 5}}
 	for name, c := range map[string]struct {

@@ -7,15 +7,15 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Use is the last time that a token was sent.
+// TokenUse describes the most recent request that used an API token.
 type Use struct {
-	At   int64  `json:"at"` // in Unix time
-	From string `json:"from"`
+	At   int64  `json:"at"`   // In Unix seconds.
+	From string `json:"from"` // The client's address.
 }
 
 var tokenUsesBucket = []byte("uses")
 
-// Used notes that a token was sent.
+// RecordTokenUse records a request with an API token. The next flush sends it to all nodes.
 func (r *Recorder) Used(token string, u Use) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -25,7 +25,7 @@ func (r *Recorder) Used(token string, u Use) {
 	r.tokenUses[token] = u
 }
 
-// Uses asks all nodes when each token was sent last.
+// QueryTokenUses returns the most recent use of each token that any reachable node has stored.
 func (r *Recorder) Uses(ctx context.Context) map[string]Use {
 	if r == nil {
 		return nil
@@ -43,12 +43,13 @@ func (r *Recorder) Uses(ctx context.Context) map[string]Use {
 	return last
 }
 
+// putTokenUses stores each use, unless the token already has a later one.
 func putTokenUses(tx *bbolt.Tx, uses map[string]Use) error {
 	b, err := tx.CreateBucketIfNotExists(tokenUsesBucket)
 	for token, u := range uses {
 		var stored Use
 		if err == nil && (json.Unmarshal(b.Get([]byte(token)), &stored) != nil || stored.At < u.At) {
-			text, _ := json.Marshal(u) // a number and a text
+			text, _ := json.Marshal(u) // Encoding a number and a string cannot fail.
 			err = b.Put([]byte(token), text)
 		}
 	}

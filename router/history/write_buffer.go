@@ -7,34 +7,39 @@ import (
 	"time"
 )
 
-// maxBufferDelay is how long the rows of a catalogue that were told wait for more. The file has its rows by SKU, so each write of
-// many SKUs writes nearly all pages of the hour anew, however little it adds to each.
+// maxBufferDelay is how long rows may stay in the write buffer. The file is ordered by SKU, so a write for many
+// SKUs rewrites nearly all pages of the hour, however little it adds. Buffering makes such writes rare.
 const maxBufferDelay = time.Minute
 
-// maxSeriesPerTransaction is how many of them are written in a transaction, which holds all its pages in memory several times.
+// maxSeriesPerTransaction limits the memory of a transaction, which holds several copies of each page that it
+// changes.
 const maxSeriesPerTransaction = 5000
 
-// writeBuffer are rows that were told, and are not in the file yet. A node that is killed loses them, and the others fill that gap.
+// writeBuffer holds received rows that are not in the file yet. If the node crashes, these rows are lost, and
+// readers use the copies on other nodes.
 type writeBuffer struct {
-	mu     sync.Mutex // is held while they are written, so that a reader finds them in the file
+	// mu stays locked during a flush, so that a reader that flushes first finds all rows in the file.
+	mu     sync.Mutex
 	series [][]Series
 	rows   int
-	timer  *time.Timer // runs while there are some
+	timer  *time.Timer // It runs while the buffer is not empty.
 }
 
-// receiveBatch keeps what a process tells. Only rows of many SKUs wait.
-func (s *Store) receiveBatch(m *Memo) error {
-	if len(m.Rows) <= largeCatalogSeries {
-		return s.Keep(m, nil)
+// receiveBatch stores a batch from a Recorder. It buffers the rows if the batch has many series, and writes
+// everything else immediately.
+func (s *Store) receiveBatch(batch *Memo) error {
+	if len(batch.Rows) <= largeCatalogSeries {
+		return s.Keep(batch, nil)
 	}
-	err := s.Keep(&Memo{Notes: m.Notes, Uses: m.Uses}, nil)
-	if full := s.bufferSeries(m.Rows); full {
+	err := s.Keep(&Memo{Notes: batch.Notes, Uses: batch.Uses}, nil)
+	if full := s.bufferSeries(batch.Rows); full {
 		err = errors.Join(err, s.flushBuffer())
 	}
 	return err
 }
 
-// bufferSeries adds to what waits. flushBuffer stops the timer.
+// bufferSeries adds series to the write buffer, and reports whether the buffer is full. The first series start the
+// timer, which flushBuffer stops.
 func (s *Store) bufferSeries(more []Series) (full bool) {
 	buffer := &s.buffer
 	buffer.mu.Lock()
@@ -49,14 +54,14 @@ func (s *Store) bufferSeries(more []Series) (full bool) {
 	return buffer.rows >= maxBufferedRows
 }
 
-// flushBufferOrLog is flushBuffer where nobody takes its error.
+// flushBufferOrLog calls flushBuffer, and logs its error.
 func (s *Store) flushBufferOrLog() {
 	if err := s.flushBuffer(); err != nil {
 		s.log.Warn("failed to save the last minute of sales history", "error", err)
 	}
 }
 
-// flushBuffer writes what waits.
+// flushBuffer writes the buffered rows to the file. If a write fails, the remaining rows are dropped.
 func (s *Store) flushBuffer() error {
 	buffer := &s.buffer
 	buffer.mu.Lock()
@@ -66,7 +71,8 @@ func (s *Store) flushBuffer() error {
 	}
 	all := coalesceSeries(slices.Concat(buffer.series...))
 	buffer.timer.Stop()
-	buffer.series, buffer.rows = nil, 0
+	buffer.series = nil
+	buffer.rows = 0
 	for chunk := range slices.Chunk(all, maxSeriesPerTransaction) {
 		if err := s.Keep(&Memo{Rows: chunk}, nil); err != nil {
 			return err
@@ -75,8 +81,8 @@ func (s *Store) flushBuffer() error {
 	return nil
 }
 
-// coalesceSeries sorts series in place, and makes one of those with the same key. That is the order of the file, which takes them much
-// faster so.
+// coalesceSeries sorts series by key in place, and joins those with the same key. The file has the same order, and
+// bbolt inserts sorted keys much faster.
 func coalesceSeries(series []Series) []Series {
 	slices.SortFunc(series, func(a, b Series) int { return a.compare(b.Key) })
 	all := series[:0]

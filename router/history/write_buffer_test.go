@@ -11,7 +11,7 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// sendCatalogCounts tells a store of a sale and a refusal of each of so many SKUs.
+// sendCatalogCounts sends a store one reservation and one rejection for each of the given number of SKUs.
 func sendCatalogCounts(t *testing.T, s *Store, skus int) {
 	t.Helper()
 	r := NewRecorder(Config{Self: "n1"})
@@ -20,12 +20,12 @@ func sendCatalogCounts(t *testing.T, s *Store, skus int) {
 		r.Answered(fmt.Sprint("c-", i), Gone, time.Unix(60, 0))
 	}
 	r.Note(Note{ID: "x"})
-	if _, err := s.Answer(t.Context(), encode(request{Keep: r.takeBatch()})); err != nil {
+	if _, err := s.Answer(t.Context(), encodeMessage(request{Keep: r.takeBatch()})); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// rowsOnDisk is what a node would know of the first SKU after it was killed.
+// rowsOnDisk returns the rows of the first SKU that would survive a crash.
 func rowsOnDisk(t *testing.T, s *Store) (rows []Row) {
 	t.Helper()
 	err := s.view(func(tx *bbolt.Tx) error {
@@ -39,7 +39,7 @@ func rowsOnDisk(t *testing.T, s *Store) (rows []Row) {
 	return rows
 }
 
-// TestWriteBufferIsFlushed tells of a catalogue twice, and has each of the reasons to write it.
+// TestWriteBufferIsFlushed buffers two large batches, and checks each trigger of a flush.
 func TestWriteBufferIsFlushed(t *testing.T) {
 	for name, write := range map[string]func(*Store) error{
 		"a minute": func(*Store) error { time.Sleep(maxBufferDelay + time.Second); return nil },
@@ -61,23 +61,24 @@ func TestWriteBufferIsFlushed(t *testing.T) {
 				defer s.Close()
 				sendCatalogCounts(t, s, largeCatalogSeries+1)
 				sendCatalogCounts(t, s, largeCatalogSeries+1)
-				if notes, err := s.Notes(&Notes{Before: MarkAt(1), Most: 9}); err != nil || len(notes) != 1 || rowsOnDisk(t, s) != nil {
-					t.Errorf("notes must not wait, and rows should: %v, %v, %v", notes, rowsOnDisk(t, s), err)
+				if records, err := s.Notes(&Notes{Before: MarkAt(1), Most: 9}); err != nil || len(records) != 1 || rowsOnDisk(t, s) != nil {
+					t.Errorf("the file has the audit records %v and the rows %v (error %v), want one record and no rows", records, rowsOnDisk(t, s), err)
 				}
 				err := write(s)
 				if want := []Row{{At: 60, Answers: Answers{codeOK: 2, Gone: 2}}}; err != nil || !reflect.DeepEqual(rowsOnDisk(t, s), want) {
-					t.Errorf("%+v, %v", rowsOnDisk(t, s), err)
+					t.Errorf("after the flush, the file has %+v (error %v), want %+v", rowsOnDisk(t, s), err, want)
 				}
 			})
 		})
 	}
 }
 
-// TestSmallBatchIsNotBuffered: the answers of a great rush are on disk as soon as they are told.
+// TestSmallBatchIsNotBuffered checks that the counts of a flash sale with few SKUs are written immediately.
 func TestSmallBatchIsNotBuffered(t *testing.T) {
 	s := openStore(t, t.TempDir())
 	defer s.Close()
-	if sendCatalogCounts(t, s, largeCatalogSeries); len(rowsOnDisk(t, s)) != 1 {
-		t.Error("they are not in the file")
+	sendCatalogCounts(t, s, largeCatalogSeries)
+	if rows := rowsOnDisk(t, s); len(rows) != 1 {
+		t.Errorf("the file has the rows %+v, want one row", rows)
 	}
 }

@@ -43,11 +43,13 @@ func (t *table) resolveColumns() error {
 	// A heading such as "In stock?" looks like a quantity, but its cells are flags.
 	t.unmapColumns(func(c *column) bool { return c.rank <= rankWithoutFillers && c.hasOnlyBooleans() })
 	stock := cmp.Or(t.columnFor("on_hand"), t.columnFor("stock"))
-	if err := t.unmapAvailableIfFlag(stock); err != nil {
+	available := t.columnFor("available")
+	if err := t.unmapAvailableIfFlag(available, stock); err != nil {
 		return err
 	}
-	t.unmapUnneededColumns(stock)
-	if err := t.checkDuplicateColumns(); err != nil {
+	hasAvailable := available != nil && available.isMapped()
+	t.unmapUnneededColumns(stock, hasAvailable)
+	if err := t.checkDuplicateColumns(hasAvailable); err != nil {
 		return err
 	}
 	reason := "detected from the headings"
@@ -59,9 +61,8 @@ func (t *table) resolveColumns() error {
 }
 
 // unmapAvailableIfFlag unmaps an "available" column that contains yes/no flags rather than quantities. It decides by
-// comparing the column with the stock column, which may be nil. It returns an error if the cells allow both readings.
-func (t *table) unmapAvailableIfFlag(stock *column) error {
-	available := t.columnFor("available")
+// comparing it with the stock column. Either column may be nil. It returns an error if the cells allow both readings.
+func (t *table) unmapAvailableIfFlag(available, stock *column) error {
 	if available == nil || stock == nil || available.rank == rankExplicit || t.isNativeFormat {
 		return nil
 	}
@@ -94,8 +95,7 @@ func (t *table) unmapAvailableIfFlag(stock *column) error {
 
 // unmapUnneededColumns unmaps the optional columns that add no information, or that only seemed to match their field.
 // The stock column may be nil.
-func (t *table) unmapUnneededColumns(stock *column) {
-	hasAvailable := t.columnFor("available") != nil
+func (t *table) unmapUnneededColumns(stock *column, hasAvailable bool) {
 	// A column with a heading such as "Available" already excludes the deductions, even if it is mapped to on_hand.
 	needsDeductions := stock != nil && fieldsByHeading[normalize(stock.Heading)] != "available"
 	t.unmapColumns(func(c *column) bool {
@@ -118,9 +118,9 @@ func (t *table) unmapUnneededColumns(stock *column) {
 	})
 }
 
-// checkDuplicateColumns returns an error if several columns could supply the same field.
-func (t *table) checkDuplicateColumns() error {
-	hasAvailable := t.columnFor("available") != nil
+// checkDuplicateColumns returns an error if several columns could supply the same field. Without an "available"
+// column, the fields on_hand and stock count as the same field.
+func (t *table) checkDuplicateColumns(hasAvailable bool) error {
 	for _, c := range t.mappedColumns() {
 		candidates := filter(t.columns, func(other *column) bool {
 			competesForOnHand := !hasAvailable && c.Field == "on_hand" && other.Field == "stock"

@@ -16,7 +16,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// readWithParameters reads a file with parameters, which are written as in an address.
+// readWithParameters parses a file with parameters in the form of a URL query. The names charset, language,
+// delivery and exists set the other options.
 func readWithParameters(data, parameters string) (*File, error) {
 	o := Options{Chosen: make(map[string]string)}
 	for pair := range strings.SplitSeq(parameters, "&") {
@@ -28,8 +29,9 @@ func readWithParameters(data, parameters string) (*File, error) {
 	return Read(strings.NewReader(data), o)
 }
 
-// summarize is what Read makes of a file, in a line: SKU=units of each row, SKU! and why it is refused, or (SKU) that is left out; then each
-// question with the results of its first two answers.
+// summarize parses a file and describes the result in one line. An imported row appears as SKU=units, a rejected
+// row as "SKU! error", and a skipped row as (SKU). Each ambiguous parameter follows as "name?", with its first two
+// options.
 func summarize(data, parameters string) string {
 	f, err := readWithParameters(data, parameters)
 	var parts []string
@@ -55,7 +57,8 @@ func summarize(data, parameters string) string {
 	return strings.Join(parts, "; ")
 }
 
-// example is a file, its parameters, and what is told of it. In that, … stands for any text within one part.
+// example is a file with its parameters and its expected summary. In want, "…" matches any text without a
+// semicolon.
 type example struct{ name, data, parameters, want string }
 
 func checkExamples(t *testing.T, examples []example) {
@@ -63,7 +66,7 @@ func checkExamples(t *testing.T, examples []example) {
 	for _, e := range examples {
 		want := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(e.want), "…", "[^;]*") + "$")
 		if got := summarize(e.data, e.parameters); !want.MatchString(got) {
-			t.Errorf("%s:\n%s, want\n%s", e.name, got, e.want)
+			t.Errorf("%s: the file was read as\n%s\nwant\n%s", e.name, got, e.want)
 		}
 	}
 }
@@ -78,7 +81,7 @@ func formatOptional(n *int64) string {
 const shopifyExport = "Handle,SKU,Location,Unavailable (not editable),Committed (not editable),Available (not editable),On hand (current),On hand (new)\n" +
 	"tee,TEE-S,Warehouse,0,2,40,42,\ntee,TEE-S,\"Shop, Main Street\",0,0,5,5,\ntee,TEE-M,Warehouse,0,0,not stocked,not stocked,\n"
 
-// TestTextLayouts has the forms in which programs and people write tables.
+// TestTextLayouts checks the detection of headings, separators and quoting in text files.
 func TestTextLayouts(t *testing.T) {
 	checkExamples(t, []example{
 		{"own names", "sku,on_hand,max_per_buyer\nA,5,2\nB,6,\n", "", `A=5,"max_per_buyer":2; B=6`},
@@ -121,7 +124,7 @@ func TestTextLayouts(t *testing.T) {
 	})
 }
 
-// TestColumnMapping: what a heading means, and what is asked.
+// TestColumnMapping checks which field each heading maps to, and when the mapping is ambiguous.
 func TestColumnMapping(t *testing.T) {
 	checkExamples(t, []example{
 		{"remarks", "SKU (required),Quantity (pcs),Quantity (sold)\nA,5,9\n", "", "A=5"},
@@ -152,7 +155,7 @@ func TestColumnMapping(t *testing.T) {
 	})
 }
 
-// TestSkippedAndMergedRows: which rows are goods.
+// TestSkippedAndMergedRows checks invalid SKUs, unsellable stock, total rows, and SKUs with several rows.
 func TestSkippedAndMergedRows(t *testing.T) {
 	const lots, places = "sku,lot,qty\nA,L1,40\nA,L2,60\n", "locations=all"
 	checkExamples(t, []example{
@@ -193,8 +196,8 @@ func TestSkippedAndMergedRows(t *testing.T) {
 	})
 }
 
-// TestShopExports has the headings of exports that shops and marketplaces give, some of a hundred.
-func TestShopExports(t *testing.T) {
+// TestShops checks the headings in the exports of common shop systems and marketplaces.
+func TestShops(t *testing.T) {
 	for name, data := range map[string]string{
 		"Shopify, products":   "Handle,Title,Variant SKU,Variant Inventory Tracker,Variant Inventory Qty,Image Src\ntee,Tee,A,shopify,5,x.png\ntee,,,,,y.png\n",
 		"WooCommerce":         "ID,Type,SKU,Name,\"In stock?\",Stock,\"Low stock amount\",\"Weight (kg)\"\n7,simple,A,Tee,1,5,,0.2\n",
@@ -212,12 +215,12 @@ func TestShopExports(t *testing.T) {
 		"German, a warehouse": "Artikelnummer;Lager;Bestand\r\nA;Berlin;5\r\n",
 	} {
 		if got := summarize(data, "locations=all"); got != "A=5" {
-			t.Errorf("%s: %s", name, got)
+			t.Errorf("%s: the file was read as %q, want A=5", name, got)
 		}
 	}
 }
 
-// TestJSON has what other programs write.
+// TestJSON checks the JSON of the API and of other programs.
 func TestJSON(t *testing.T) {
 	checkExamples(t, []example{
 		{"lines", "{\"sku\":\"A\",\"on_hand\":5}\n\n{\"sku\":\"B\",\"on_hand\":6,\"metadata\":{\"a\":[1.50]}}", "", `A=5; B=6,"metadata":{"a":[1.50]}`},
@@ -240,7 +243,7 @@ func TestJSON(t *testing.T) {
 	})
 }
 
-// TestInvalidJSONLineKeepsLineNumbers: a line that is broken does not change the numbers of the others.
+// TestInvalidJSONLineKeepsLineNumbers checks that an invalid line does not change the numbers of the other lines.
 func TestInvalidJSONLineKeepsLineNumbers(t *testing.T) {
 	f, err := readWithParameters("{\"sku\":\"A\",\"on_hand\":5}\n{\"sku\n\n{\"sku\":\"B\",\"on_hand\":6}\n", "")
 	if err != nil {
@@ -251,11 +254,11 @@ func TestInvalidJSONLineKeepsLineNumbers(t *testing.T) {
 		lines = append(lines, r.Lines...)
 	}
 	if !slices.Equal(lines, []int{1, 2, 4}) {
-		t.Error(lines)
+		t.Errorf("the rows have the line numbers %v, want [1 2 4]", lines)
 	}
 }
 
-// TestCodePages: a SKU is read as it was written, or asked about.
+// TestCodePages checks that a SKU in a legacy encoding is either decoded correctly or reported as ambiguous.
 func TestCodePages(t *testing.T) {
 	in := func(name, sku string) string {
 		data, err := Encoding(name).NewEncoder().String("sku;qty\r\n" + sku + ";5\r\nCUP;6\r\n")
@@ -300,12 +303,12 @@ func TestEncodings(t *testing.T) {
 		"UTF-16 without a mark": utf16Of(binary.LittleEndian)[2:], "decomposed": decomposed,
 	} {
 		if got := summarize(data, ""); got != "Mütze=5" {
-			t.Errorf("%s: %s", name, got)
+			t.Errorf("%s: the file was read as %q, want Mütze=5", name, got)
 		}
 	}
 }
 
-// TestNumbers reads whole columns: what a number means depends on the others.
+// TestNumbers parses whole columns, because the value of a number depends on the other cells.
 func TestNumbers(t *testing.T) {
 	for column, want := range map[string]string{
 		"100.0000|250.0|1,200|1\u202F200|1'200|'1200|005": "100 250 1200 1200 1200 1200 5",
@@ -346,12 +349,12 @@ func TestNumbers(t *testing.T) {
 			}
 		}
 		if joined := strings.Join(got, " "); joined != want {
-			t.Errorf("%s: %s, want %s", column, joined, want)
+			t.Errorf("the column %q was read as %q, want %q", column, joined, want)
 		}
 	}
 }
 
-// TestDecimalComma: where semicolons separate the columns, a comma does not divide thousands.
+// TestDecimalComma checks how the separator and other columns decide whether a comma is a decimal mark.
 func TestDecimalComma(t *testing.T) {
 	checkExamples(t, []example{
 		{"three decimals", "sku;qty\nA;12,000\nB;2,500\nC;0\n", "", `A=12; B! is "2,500", but must be a whole number…decimal=point; C=0`},
@@ -364,7 +367,7 @@ func TestDecimalComma(t *testing.T) {
 	})
 }
 
-// TestTimes: a time is taken if it can be one moment only.
+// TestTimes checks that a time is accepted only if it is unambiguous.
 func TestTimes(t *testing.T) {
 	const ten, berlin = "2027-01-05T09:00:00.000Z", "time_zone=Europe/Berlin"
 	for _, row := range [][3]string{
@@ -380,15 +383,16 @@ func TestTimes(t *testing.T) {
 		{"soon", "", "must be a date and time such as"},
 	} {
 		if got := summarize("sku\ton_hand\tsale_starts_at\nA\t1\t"+row[0], row[1]); !strings.Contains(got, row[2]) {
-			t.Errorf("%s: %s, want %s", row[0], got, row[2])
+			t.Errorf("the time %q was read as %q, want it to contain %q", row[0], got, row[2])
 		}
 	}
 }
 
-// TestLargeFiles: a file has a limit of rows unless it is large, and its rows are the same in whichever piece they are read.
+// TestLargeFiles checks the row limit, and that rows which cross the boundary between two chunks are read
+// correctly.
 func TestLargeFiles(t *testing.T) {
 	if got := summarize("sku,on_hand\n"+strings.Repeat("A,5\n", MaxRows+1), ""); !strings.HasPrefix(got, "the file has more than 200000 rows") {
-		t.Error(got)
+		t.Errorf("a file with too many rows was read as %.200q, want an error about the row limit", got)
 	}
 	var data strings.Builder
 	data.WriteString("sku,text,qty\r\n")
@@ -398,19 +402,20 @@ func TestLargeFiles(t *testing.T) {
 	}
 	f, err := Read(strings.NewReader(data.String()), Options{Large: true})
 	if err != nil || len(f.Rows) != rows {
-		t.Fatal(len(f.Rows), err)
+		t.Fatalf("Read returned %d rows and the error %v, want %d rows", len(f.Rows), err, rows)
 	}
 	for i, r := range f.Rows {
 		if r.SKU != "S"+strconv.Itoa(i) || formatOptional(r.Units) != strconv.Itoa(i) || r.Lines[0] != i+2 {
-			t.Fatalf("%d: %+v", i, r)
+			t.Fatalf("row %d is %+v, want the SKU S%d with %d units on line %d", i, r, i, i, i+2)
 		}
 	}
 }
 
-// validSKUGenerator makes names as shops have them, but for those that are refused as no SKUs, such as 100.0.
+// validSKUGenerator generates realistic SKUs. It omits those that checkSKUCell rejects, such as 100.0.
 var validSKUGenerator = rapid.StringMatching(`[A-Za-zäöüÉß0-9][A-Za-z0-9äöü ._:/#|();"-]{0,20}[A-Za-z0-9)]`).Filter(func(sku string) bool { return new(table).checkSKUCell(sku, false) == "" })
 
-// TestAnyDialect writes tables in the ways that people's programs do, and gets them back.
+// TestAnyDialect writes random tables with various separators, quoting and encodings, and expects to read them
+// back.
 func TestAnyDialect(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		skus := rapid.SliceOfNDistinct(validSKUGenerator, 1, 8, rapid.ID).Draw(t, "skus")
@@ -447,12 +452,13 @@ func TestAnyDialect(t *testing.T) {
 			data = "\uFEFF" + data
 		}
 		if got := summarize(data, chosen); got != strings.Join(want, "; ") {
-			t.Fatalf("%q\nis read as %s", data, got)
+			t.Fatalf("%q\nwas read as %s, want %s", data, got, strings.Join(want, "; "))
 		}
 	})
 }
 
-// FuzzRead: no file makes Read panic, or take much more memory than it is long. What it gives are rows of the file.
+// FuzzRead checks that Read never panics, returns only errors of the type Error, and returns rows that survive a
+// round trip through AppendJSON.
 func FuzzRead(f *testing.F) {
 	for _, seed := range []string{
 		"sku,on_hand\nA,5\n", shopifyExport, "sep=|\nsku|qty\n'A|1,000\n", "{\"sku\":\"A\",\"on_hand\":5}\n{", `[{"sku":"A"},{"a":[1]}]`, "\xFF\xFEs\x00k\x00u\x00", "'sku'\t'qty'\n\"",
@@ -463,32 +469,33 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		file, err := readWithParameters(string(data), []string{"", "locations=all", "rows=add&time_zone=UTC", "columns=sku=#1,on_hand=#2", "heading=0&columns=sku=#2"}[len(data)%5])
 		if _, ours := errors.AsType[Error](err); err != nil && !ours {
-			t.Fatalf("%T: %v", err, err)
+			t.Fatalf("Read returned an error of type %T (%v), want a stockfile.Error", err, err)
 		}
 		if err != nil {
 			return
 		}
 		for _, r := range file.Rows {
 			if len(r.Lines) == 0 || len(r.Errors) == 0 && r.Fields != "" && !jsontext.Value(r.Patch()).IsValid() {
-				t.Errorf("%+v", r)
+				t.Errorf("got the row %+v, want line numbers and valid JSON fields", r)
 			}
 			if r.Errors != nil || r.Skipped != "" || r.SKU != trimSpace(r.SKU) {
 				continue
 			}
-			again, err := readWithParameters(string(r.Finished(nil, true)), "") // as the command sends it
+			// "stockade sku import" sends rows in this form.
+			again, err := readWithParameters(string(r.Finished(nil, true)), "")
 			if err != nil || again.Rows[0].SKU != r.SKU || formatOptional(again.Rows[0].Units) != formatOptional(r.Units) || formatOptional(again.Rows[0].Counted) != formatOptional(r.Counted) {
-				t.Errorf("%s is read as %+v: %v", r.Finished(nil, true), again.Rows, err)
+				t.Errorf("%s was read back as %+v (error %v), want the same SKU and quantities", r.Finished(nil, true), again.Rows, err)
 			}
 		}
 	})
 }
 
-// TestCountAtOneLocation: what was not counted anew in another place is still there.
+// TestCountAtOneLocation checks that a location without a new count contributes its previous quantity.
 func TestCountAtOneLocation(t *testing.T) {
 	for last, want := range map[string]string{"": "-", "50": "55"} {
 		f, err := readWithParameters(strings.Replace(shopifyExport, "40,42,\n", "40,42,"+last+"\n", 1), "locations=all")
 		if err != nil || formatOptional(f.Rows[0].Counted) != want {
-			t.Errorf("%q: %+v, %v", last, f, err)
+			t.Errorf("with the new count %q, got %+v (error %v), want a total count of %s", last, f, err, want)
 		}
 	}
 }

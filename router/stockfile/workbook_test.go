@@ -8,7 +8,7 @@ import (
 	"github.com/xuri/excelize/v2"
 )
 
-// formattedNumber is a number with a format.
+// formattedNumber is a cell with a number format.
 type formattedNumber struct {
 	value  any
 	format string
@@ -17,7 +17,8 @@ type formattedNumber struct {
 // uncalculatedCell is a formula without a stored value.
 type uncalculatedCell string
 
-// buildWorkbook makes a workbook. A text begins a sheet of that name, which is hidden if it is "old"; all else are rows, or changes.
+// buildWorkbook returns the bytes of a workbook. A string argument starts a sheet of that name, which is hidden if
+// the name is "old". A slice is a row, and a function modifies the workbook.
 func buildWorkbook(t testing.TB, all ...any) string {
 	t.Helper()
 	book := excelize.NewFile()
@@ -27,7 +28,9 @@ func buildWorkbook(t testing.TB, all ...any) string {
 		switch v := next.(type) {
 		case string:
 			_, err := book.NewSheet(v)
-			sheet, line, errs = v, 0, append(errs, err, book.SetSheetVisible(v, v != "old"))
+			errs = append(errs, err, book.SetSheetVisible(v, v != "old"))
+			sheet = v
+			line = 0
 		case func(*excelize.File) error:
 			errs = append(errs, v(book))
 		case []any:
@@ -53,9 +56,12 @@ func buildWorkbook(t testing.TB, all ...any) string {
 	return data.String()
 }
 
-// TestWorkbooks: they are read as they are shown.
+// TestWorkbooks checks number formats, formulas, merged and hidden cells, and the choice of the sheet.
 func TestWorkbooks(t *testing.T) {
-	head, a, b, c := []any{"SKU", "On hand"}, []any{"A", 5}, []any{"B", 6}, []any{"C", 9}
+	head := []any{"SKU", "On hand"}
+	a := []any{"A", 5}
+	b := []any{"B", 6}
+	c := []any{"C", 9}
 	whole, twice := buildWorkbook(t, "Stock", head, a), buildWorkbook(t, "2026", head, a, b, "2027", head, []any{"A", 1})
 	checkExamples(t, []example{
 		{"formats", buildWorkbook(t, head, []any{formattedNumber{417, "00000"}, formattedNumber{1200, "#,##0"}}, []any{formattedNumber{12, `"ART-"0000`}, formattedNumber{7, `0 "pcs"`}}, []any{4006381333931, 0.1 * 3 * 10},

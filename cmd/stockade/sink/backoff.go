@@ -9,18 +9,19 @@ import (
 	"stockade/internal/sleep"
 )
 
-// backoff spaces the requests to a receiver that takes none of them, or asks for a pause. So one request at
-// a time finds out whether it works again. It is safe for concurrent use.
+// backoff slows down the requests to a receiver that is overloaded, fails all requests, or has sent Retry-After.
+// While it backs off, it lets through one probe at a time to find out whether the receiver has recovered. It is
+// safe for concurrent use.
 type backoff struct {
 	mu         sync.Mutex
-	failures   int       // since a request succeeded
-	level      int       // of those, what asked for fewer requests, or came when nothing succeeded for long
-	raisedAt   time.Time // the last of the pauses: what was sent before tells nothing new
-	nextProbe  time.Time // no request before, unless the one that is under way succeeds
-	retryAfter time.Time // no request before: the receiver said so
+	failures   int       // The failed requests since the last success.
+	level      int       // The exponent of the delay between probes, or 0 for no delay.
+	raisedAt   time.Time // When level last increased. Earlier requests do not change it.
+	nextProbe  time.Time // Requests wait until this time, unless a probe succeeds first.
+	retryAfter time.Time // Requests wait until this time, as the receiver has asked.
 }
 
-// wait returns when a request may be sent.
+// wait blocks until a request may be sent. It returns an error if ctx is done.
 func (b *backoff) wait(ctx context.Context) error {
 	for {
 		b.mu.Lock()
@@ -29,32 +30,34 @@ func (b *backoff) wait(ctx context.Context) error {
 			b.scheduleNextProbe()
 		}
 		b.mu.Unlock()
-		// Not all of it at once: meanwhile the receiver may turn out to work.
+		// Check again every second, because a probe may succeed in the meantime.
 		if left <= 0 || !sleep.For(ctx, min(left, time.Second)) {
 			return ctx.Err()
 		}
 	}
 }
 
-// scheduleNextProbe has the next request wait for what becomes of this one, unless the receiver works. The caller
-// holds mu.
+// scheduleNextProbe delays the next request, if the backoff is active. The caller holds mu.
 func (b *backoff) scheduleNextProbe() {
 	if b.level > 0 {
 		b.nextProbe = time.Now().Add(jitter(min(minBackoff<<min(b.level, 16), maxBackoff)))
 	}
 }
 
-// recordSuccess notes that the receiver took what was sent at that time.
+// recordSuccess records that the receiver accepted a request that was sent at the given time. This ends the
+// backoff, unless the request was sent before the level last increased.
 func (b *backoff) recordSuccess(sent time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.failures = 0
 	if sent.After(b.raisedAt) {
-		b.level, b.nextProbe = 0, time.Time{}
+		b.level = 0
+		b.nextProbe = time.Time{}
 	}
 }
 
-// recordFailure notes that it did not. busy tells that it wants fewer requests, and none at all for pause.
+// recordFailure records a failed request that was sent at the given time. It raises the level if the receiver is
+// busy, or if many requests in a row have failed. pause is the delay from the Retry-After header, or 0.
 func (b *backoff) recordFailure(sent time.Time, busy bool, pause time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -70,12 +73,13 @@ func (b *backoff) recordFailure(sent time.Time, busy bool, pause time.Duration) 
 	}
 }
 
-// isOutage reports whether the receiver takes nothing at all, rather than some events.
+// isOutage reports whether so many requests in a row have failed that the receiver seems to be down, rather than
+// rejecting particular events.
 func (b *backoff) isOutage() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.failures >= maxConcurrentDeliveries
 }
 
-// jitter changes a pause by up to a quarter, so that not everything is retried at the same moment.
+// jitter changes a delay randomly by up to a quarter, so that retries do not all happen at the same time.
 func jitter(d time.Duration) time.Duration { return d*3/4 + rand.N(d/2+1) }

@@ -14,14 +14,14 @@ import (
 	"stockade/router/api"
 )
 
-// File appends events to a file, a JSON document a line. The cursor of the last line is how far it is,
-// so that each event is in it once.
+// File is a Sink that appends events to a file, one JSON document per line. The export resumes at the cursor of the
+// last line, so the file contains each event once.
 type File struct {
 	Path string
 	file *os.File
 }
 
-// Open implements Sink. A line that was not finished is removed.
+// Open implements Sink. It removes an incomplete last line, and rejects a file that contains other data.
 func (f *File) Open(context.Context) (after string, err error) {
 	if f.file == nil {
 		f.file, err = os.OpenFile(f.Path, os.O_RDWR|os.O_CREATE, 0o600)
@@ -37,7 +37,13 @@ func (f *File) Open(context.Context) (after string, err error) {
 		return "", err
 	}
 	var e api.Event
-	if end > 0 && (json.Unmarshal(last, &e) != nil || e.Cursor == "") || end == 0 && !f.startsLikeEvent() {
+	var containsEvents bool
+	if end > 0 {
+		containsEvents = json.Unmarshal(last, &e) == nil && e.Cursor != ""
+	} else {
+		containsEvents = f.startsLikeEvent()
+	}
+	if !containsEvents {
 		return "", fmt.Errorf("%s contains data other than Stockade events: use a different file", f.Path)
 	}
 	if err := f.file.Truncate(end); err != nil {
@@ -47,7 +53,7 @@ func (f *File) Open(context.Context) (after string, err error) {
 	return e.Cursor, err
 }
 
-// startsLikeEvent reports whether a file without a whole line is empty, or has the beginning of an event.
+// startsLikeEvent reports whether a file without a complete line is empty, or contains the start of an event.
 func (f *File) startsLikeEvent() bool {
 	const begins = `{"cursor":"`
 	head := make([]byte, len(begins))
@@ -83,7 +89,8 @@ func (f *File) Close() error {
 	return err
 }
 
-// readLastLine reads the last whole line of a file, and where it ends.
+// readLastLine returns the last complete line of a file, and the offset after its newline. The offset is 0 if there
+// is no complete line.
 func readLastLine(f *os.File) (line []byte, end int64, err error) {
 	end, err = f.Seek(0, io.SeekEnd)
 	if err != nil {
@@ -109,8 +116,8 @@ func readLastLine(f *os.File) (line []byte, end int64, err error) {
 	return nil, 0, nil
 }
 
-// lockFile locks a file until it is closed; the system does that when the process ends. It fails with errDestinationLocked
-// if another process has locked it.
+// lockFile locks a file until it is closed or the process exits. It returns errDestinationLocked if another process
+// holds the lock.
 func lockFile(f *os.File) error {
 	free, err := platform.TryLock(f)
 	if err == nil && !free {

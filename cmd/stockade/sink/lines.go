@@ -10,14 +10,15 @@ const (
 	upsertLinesSQL = `
 INSERT INTO stockade_lines (reservation, sku, quantity) SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[])
 ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity`
-	// upsertKnownLinesSQL is like upsertLinesSQL, but skips reservations that were purged before the exporter's first run.
+	// upsertKnownLinesSQL is like upsertLinesSQL, but skips reservations that were purged before the exporter's
+	// first run.
 	upsertKnownLinesSQL = `
 INSERT INTO stockade_lines (reservation, sku, quantity)
 SELECT n.* FROM unnest($1::text[], $2::text[], $3::bigint[]) AS n (reservation, sku, quantity)
 JOIN stockade_reservations r ON r.id = n.reservation
 ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity`
-	// clearOtherLinesSQL sets the quantity of unlisted lines to 0. It does not delete them, because the exporter's role does
-	// not need the DELETE privilege.
+	// clearOtherLinesSQL sets the quantity of unlisted lines to 0. It does not delete them, so that the exporter's
+	// role does not need the DELETE privilege.
 	clearOtherLinesSQL = `
 UPDATE stockade_lines l SET quantity = 0 WHERE l.reservation = ANY($1::text[]) AND l.quantity <> 0 AND NOT EXISTS (
   SELECT FROM unnest($1::text[], $2::text[]) AS n (reservation, sku) WHERE n.reservation = l.reservation AND n.sku = l.sku)`

@@ -13,11 +13,12 @@ import (
 	"stockade/router/api"
 )
 
-// The table of movements has a row for each unit that was sold, returned, or came in or went: what happens today
-// changes nothing of yesterday. Rows of reservations are sales and returns. Those of SKUs add up to what is on
-// hand, also when events were missed: then the next one makes up the difference.
+// The table stockade_movements is an append-only record of changes in quantity, so later events never change the
+// figures of an earlier day. Rows with a reservation are sales and returns. The other rows of a SKU add up to its
+// stock on hand. This also holds if events were missed, because the next event makes up the difference.
 
-// createMovementTablesSQL are newer than the others. A role that may not make them fills those alone, as earlier versions did.
+// createMovementTablesSQL extends the schema of the first releases. If the role may not run it, the exporter fills
+// only the original tables.
 const createMovementTablesSQL = `
 ALTER TABLE stockade_lines ADD COLUMN IF NOT EXISTS shipped bigint NOT NULL DEFAULT 0, ADD COLUMN IF NOT EXISTS returned bigint NOT NULL DEFAULT 0;
 CREATE TABLE IF NOT EXISTS stockade_movements (
@@ -25,10 +26,10 @@ CREATE TABLE IF NOT EXISTS stockade_movements (
   PRIMARY KEY (event, type, sku));
 CREATE INDEX IF NOT EXISTS stockade_movements_at ON stockade_movements (at);`
 
-// codeInsufficientPrivilege is the code of PostgreSQL for what a role may not do.
+// codeInsufficientPrivilege is PostgreSQL's error code for a missing permission.
 const codeInsufficientPrivilege = "42501"
 
-// canInsertSQL reports whether a table can be written to.
+// canInsertSQL returns whether a table exists and the role may insert into it.
 const canInsertSQL = `SELECT coalesce(has_table_privilege(to_regclass($1), 'INSERT'), false)`
 
 const (
@@ -46,7 +47,8 @@ WHERE r.status = 'confirmed' AND l.reservation = ANY($1)`
 	selectOnHandSQL = `SELECT sku, on_hand FROM stockade_skus WHERE sku = ANY($1)`
 )
 
-// ensureOptionalTable makes a table that earlier versions did not have, if there is none. It reports whether that can be written to.
+// ensureOptionalTable creates a table if it is missing, and reports whether the role may insert into it. A missing
+// permission is not an error.
 func (p *Postgres) ensureOptionalTable(ctx context.Context, name, create string) (writable bool, err error) {
 	if err := p.conn.QueryRow(ctx, canInsertSQL, name).Scan(&writable); err != nil || writable {
 		return writable, err
@@ -55,26 +57,27 @@ func (p *Postgres) ensureOptionalTable(ctx context.Context, name, create string)
 	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == codeInsufficientPrivilege {
 		return false, nil
 	}
-	if err == nil { // it may have been there, and be another role's
+	if err == nil { // The table may have existed already, with another owner.
 		err = p.conn.QueryRow(ctx, canInsertSQL, name).Scan(&writable)
 	}
 	return writable, err
 }
 
-// lineKey names a SKU of a reservation.
+// lineKey identifies a line of a reservation.
 type lineKey struct{ reservation, sku string }
 
-// movementBuilder makes movements of events, by what the tables have.
+// movementBuilder derives movements by comparing a batch of events with the quantities in the tables.
 type movementBuilder struct {
-	sold   map[lineKey]int64 // units that were not returned
+	sold   map[lineKey]int64 // The sold units of each line, net of returns.
 	onHand map[string]int64
-	totals map[lineKey]lineTotals // of the lines of which something was shipped or returned
+	totals map[lineKey]lineTotals // Only reservations with shipments or returns have entries.
 	rows   []movement
 }
 
-// lineTotals is what was shipped and returned of a line so far.
+// lineTotals contains the units of a line that were shipped and returned so far.
 type lineTotals struct{ shipped, returned int64 }
 
+// movement is a row of stockade_movements.
 type movement struct {
 	event, kind, sku string
 	at               time.Time
@@ -83,8 +86,8 @@ type movement struct {
 	reference        *string
 }
 
-// newMovementBuilder reads what the tables have of what the events are about. A sale that is just made needs no look, so
-// that nothing is read while many buy.
+// newMovementBuilder loads the stored quantities of the reservations and SKUs that the events change. A new
+// confirmation needs no stored data, so a flash sale causes no reads.
 func newMovementBuilder(ctx context.Context, tx pgx.Tx, events []api.Event) (*movementBuilder, error) {
 	b := &movementBuilder{sold: make(map[lineKey]int64), onHand: make(map[string]int64), totals: make(map[lineKey]lineTotals)}
 	var ids, skus []string
@@ -101,8 +104,12 @@ func newMovementBuilder(ctx context.Context, tx pgx.Tx, events []api.Event) (*mo
 	if len(ids) > 0 {
 		var key lineKey
 		var units int64
-		rows, _ := tx.Query(ctx, selectSoldLinesSQL, ids) // its error comes with the rows
-		if _, err := pgx.ForEachRow(rows, []any{&key.reservation, &key.sku, &units}, func() error { b.sold[key] = units; return nil }); err != nil {
+		rows, _ := tx.Query(ctx, selectSoldLinesSQL, ids) // ForEachRow returns the query's error.
+		_, err := pgx.ForEachRow(rows, []any{&key.reservation, &key.sku, &units}, func() error {
+			b.sold[key] = units
+			return nil
+		})
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -110,14 +117,18 @@ func newMovementBuilder(ctx context.Context, tx pgx.Tx, events []api.Event) (*mo
 		var sku string
 		var units int64
 		rows, _ := tx.Query(ctx, selectOnHandSQL, skus)
-		if _, err := pgx.ForEachRow(rows, []any{&sku, &units}, func() error { b.onHand[sku] = units; return nil }); err != nil {
+		_, err := pgx.ForEachRow(rows, []any{&sku, &units}, func() error {
+			b.onHand[sku] = units
+			return nil
+		})
+		if err != nil {
 			return nil, err
 		}
 	}
 	return b, nil
 }
 
-// addEvent adds the movements of an event.
+// addEvent adds the movements that an event causes.
 func (b *movementBuilder) addEvent(e *api.Event) {
 	switch r := e.Data.Reservation; {
 	case e.Data.SKU != nil:
@@ -140,7 +151,7 @@ func (b *movementBuilder) addEvent(e *api.Event) {
 	}
 }
 
-// setLineTotals notes what was shipped and returned of a reservation so far.
+// setLineTotals records the shipped and returned units of each line of a reservation.
 func (b *movementBuilder) setLineTotals(id string, lines, shipped, returned []api.Line) {
 	if len(shipped)+len(returned) == 0 {
 		return
@@ -150,7 +161,8 @@ func (b *movementBuilder) setLineTotals(id string, lines, shipped, returned []ap
 	}
 }
 
-// addSale adds what was sold and returned of a line.
+// addSale adds the sale of a line of a confirmed reservation if the line is new, and any units that were returned
+// since the previous event.
 func (b *movementBuilder) addSale(e *api.Event, line api.Line) {
 	r := e.Data.Reservation
 	key := lineKey{r.ID, line.SKU}
@@ -163,10 +175,14 @@ func (b *movementBuilder) addSale(e *api.Event, line api.Line) {
 	b.sold[key] = line.Quantity
 }
 
-// addExchange adds what was sold and returned by an exchange, of a sale that the tables have.
+// addExchange adds the units that an exchange sold and returned. It ignores an order that is not in the tables.
 func (b *movementBuilder) addExchange(e *api.Event) {
 	r := e.Data.Receipt
-	if !slices.ContainsFunc(r.Lines, func(line api.Line) bool { _, known := b.sold[lineKey{r.ID, line.SKU}]; return known }) {
+	isKnown := func(line api.Line) bool {
+		_, known := b.sold[lineKey{r.ID, line.SKU}]
+		return known
+	}
+	if !slices.ContainsFunc(r.Lines, isKnown) {
 		return
 	}
 	for _, line := range r.Lines {
@@ -177,7 +193,7 @@ func (b *movementBuilder) addExchange(e *api.Event) {
 	}
 }
 
-// addStockChange adds by how much a SKU's units on hand have changed.
+// addStockChange adds the change of a SKU's stock on hand since its previous event.
 func (b *movementBuilder) addStockChange(e *api.Event) {
 	sku := e.Data.SKU
 	change := sku.OnHand - b.onHand[sku.SKU]
@@ -185,7 +201,7 @@ func (b *movementBuilder) addStockChange(e *api.Event) {
 	b.addMovement(e, strings.TrimPrefix(string(e.Type), "sku."), lineKey{sku: sku.SKU}, e.Timestamp, change)
 }
 
-// addMovement adds a movement, unless nothing moved.
+// addMovement appends a movement, unless its quantity is zero.
 func (b *movementBuilder) addMovement(e *api.Event, kind string, key lineKey, at api.Time, quantity int64) {
 	if quantity == 0 {
 		return
@@ -207,7 +223,8 @@ func unitsOf(lines []api.Line, sku string) int64 {
 	return 0
 }
 
-// queueMovements adds the movements of events, and what was shipped and returned in all.
+// queueMovements adds statements to the batch that insert the events' movements and update the totals of their
+// lines.
 func (p *Postgres) queueMovements(ctx context.Context, tx pgx.Tx, batch *pgx.Batch, events []api.Event) error {
 	builder, err := newMovementBuilder(ctx, tx, events)
 	if err != nil {
@@ -220,8 +237,10 @@ func (p *Postgres) queueMovements(ctx context.Context, tx pgx.Tx, batch *pgx.Bat
 		var ids, skus []string
 		var shipped, returned []int64
 		for key, t := range builder.totals {
-			ids, skus = append(ids, key.reservation), append(skus, key.sku)
-			shipped, returned = append(shipped, t.shipped), append(returned, t.returned)
+			ids = append(ids, key.reservation)
+			skus = append(skus, key.sku)
+			shipped = append(shipped, t.shipped)
+			returned = append(returned, t.returned)
 		}
 		batch.Queue(updateLineTotalsSQL, ids, skus, shipped, returned)
 	}
@@ -229,7 +248,7 @@ func (p *Postgres) queueMovements(ctx context.Context, tx pgx.Tx, batch *pgx.Bat
 	return nil
 }
 
-// queueMovementRows adds movements as columns: one statement for all.
+// queueMovementRows adds one statement to the batch that inserts all rows.
 func (p *Postgres) queueMovementRows(batch *pgx.Batch, rows []movement) {
 	if len(rows) == 0 {
 		return
@@ -243,9 +262,13 @@ func (p *Postgres) queueMovementRows(batch *pgx.Batch, rows []movement) {
 			text := p.replaceUnsupportedChars(*m.reference)
 			m.reference = &text
 		}
-		events, kinds, skus = append(events, m.event), append(kinds, m.kind), append(skus, m.sku)
-		at, quantities = append(at, m.at), append(quantities, m.quantity)
-		reservations, references = append(reservations, m.reservation), append(references, m.reference)
+		events = append(events, m.event)
+		kinds = append(kinds, m.kind)
+		skus = append(skus, m.sku)
+		at = append(at, m.at)
+		quantities = append(quantities, m.quantity)
+		reservations = append(reservations, m.reservation)
+		references = append(references, m.reference)
 	}
 	batch.Queue(upsertMovementsSQL, events, kinds, skus, at, quantities, reservations, references)
 }

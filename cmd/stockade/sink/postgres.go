@@ -15,26 +15,28 @@ import (
 	"stockade/router/api"
 )
 
-// connectTimeout is for each server of the URL, if that has no connect_timeout.
+// connectTimeout applies to each server in the URL, unless the URL sets connect_timeout.
 const connectTimeout = 10 * time.Second
 
-// Postgres keeps tables that equal the cluster. Rows and the cursor are written in one transaction, so
-// that each event counts exactly once.
+// Postgres is a Sink that mirrors the cluster's reservations and SKUs in PostgreSQL tables. It writes the rows and
+// the cursor in one transaction, so each event is applied exactly once.
 type Postgres struct {
-	URL     string
-	Timeout time.Duration // for a batch of events: a server that hangs is an error, not a silence
+	URL string
+	// Timeout limits the write of one batch, so that a server that hangs causes an error.
+	Timeout time.Duration
 
-	// Owns reports whether the id of a reservation is one of the cluster's, which it still is after a restore.
+	// OwnsReservation reports whether this cluster created a reservation ID. Restoring a backup does not change the
+	// result.
 	Owns func(ctx context.Context, id string) (bool, error)
 
 	conn              *pgx.Conn
-	hasMovementsTable bool             // there is a table of movements
-	hasPreordersTable bool             // and one of pre-orders
-	charset           *charmap.Charmap // nil: texts are kept as they are
+	hasMovementsTable bool
+	hasPreordersTable bool
+	charset           *charmap.Charmap // The database's encoding, or nil if it is not in charsets.
 }
 
-// createTablesSQL are made where the connection's search_path begins. Reservations stay when the cluster has
-// forgotten them.
+// createTablesSQL creates the required tables in the first schema of the search_path. Reservations stay in these
+// tables after the cluster has purged them.
 const createTablesSQL = `
 CREATE TABLE IF NOT EXISTS stockade_reservations (
   id text PRIMARY KEY, status text NOT NULL, buyer_id text NOT NULL, reference text NOT NULL,
@@ -46,17 +48,18 @@ CREATE TABLE IF NOT EXISTS stockade_skus (
   version bigint NOT NULL, policy jsonb NOT NULL, created_at timestamptz NOT NULL, updated_at timestamptz NOT NULL);
 CREATE TABLE IF NOT EXISTS stockade_position (one boolean PRIMARY KEY DEFAULT true CHECK (one), cursor text NOT NULL);`
 
-// countTablesSQL counts the tables: a role that may not make any can still use them.
+// countTablesSQL counts the required tables that exist. Checking first lets a role without the CREATE privilege use
+// them.
 const countTablesSQL = `SELECT count(*) FROM pg_tables WHERE schemaname = current_schema()
   AND tablename IN ('stockade_reservations', 'stockade_lines', 'stockade_skus', 'stockade_position')`
 
-// The lock is held as long as the connection, by one process for all tables of a schema. It is tried
-// again and again: a statement that waits for it would keep its snapshot, and with it all dead rows of
-// the database.
+// tryLockTablesSQL takes the lock that lets one process write the tables of a schema. The lock lasts as long as the
+// connection. The exporter polls for it, because a blocked statement would hold its snapshot and keep the database
+// from vacuuming dead rows.
 const tryLockTablesSQL = `SELECT pg_try_advisory_lock(hashtext('stockade events'), hashtext(coalesce(current_schema(), '')))`
 
-// When this machine vanishes, the server must notice, or nobody else gets the lock. PgBouncer refuses
-// these as parameters of the connection.
+// setKeepAliveSQL makes the server notice when this machine disappears, so that it releases the lock. PgBouncer
+// rejects these settings as connection parameters, so they are sent as statements.
 const setKeepAliveSQL = `SET tcp_keepalives_idle = 10; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3`
 
 const (
@@ -99,10 +102,12 @@ func (p *Postgres) Open(ctx context.Context) (after string, err error) {
 			return "", fmt.Errorf("create tables: %w", err)
 		}
 	}
-	if p.hasMovementsTable, err = p.ensureOptionalTable(ctx, "stockade_movements", createMovementTablesSQL); err != nil {
+	p.hasMovementsTable, err = p.ensureOptionalTable(ctx, "stockade_movements", createMovementTablesSQL)
+	if err != nil {
 		return "", fmt.Errorf("check for table stockade_movements: %w", err)
 	}
-	if p.hasPreordersTable, err = p.ensureOptionalTable(ctx, "stockade_preorders", createPreorderTableSQL); err != nil {
+	p.hasPreordersTable, err = p.ensureOptionalTable(ctx, "stockade_preorders", createPreorderTableSQL)
+	if err != nil {
 		return "", fmt.Errorf("check for table stockade_preorders: %w", err)
 	}
 	if err := p.checkCluster(ctx); err != nil {
@@ -115,8 +120,8 @@ func (p *Postgres) Open(ctx context.Context) (after string, err error) {
 	return after, err
 }
 
-// checkCluster refuses tables that another cluster has filled: nobody would tell what became of its reservations. It looks
-// at one of them: tables that two clusters have filled already may pass.
+// checkCluster rejects tables that another cluster has filled, because this cluster would never update those
+// reservations. It checks only one reservation, so tables that already mix two clusters may pass.
 func (p *Postgres) checkCluster(ctx context.Context) error {
 	var id string
 	err := p.conn.QueryRow(ctx, `SELECT id FROM stockade_reservations ORDER BY id DESC LIMIT 1`).Scan(&id)
@@ -136,7 +141,7 @@ func (p *Postgres) checkCluster(ctx context.Context) error {
 	return nil
 }
 
-// connect connects to the server that can be written to.
+// connect connects to a server in the URL that accepts writes.
 func (p *Postgres) connect(ctx context.Context) error {
 	config, err := pgx.ParseConfig(p.URL)
 	if err != nil {
@@ -145,20 +150,21 @@ func (p *Postgres) connect(ctx context.Context) error {
 	if config.ConnectTimeout == 0 {
 		config.ConnectTimeout = connectTimeout
 	}
-	if config.ValidateConnect == nil { // target_session_attrs is not given, or any
+	if config.ValidateConnect == nil { // target_session_attrs is missing or "any".
 		config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 	}
-	config.RuntimeParams["client_encoding"] = "UTF8" // else it is that of the database
+	config.RuntimeParams["client_encoding"] = "UTF8" // The default is the database's encoding.
 	config.AfterConnect = func(ctx context.Context, c *pgconn.PgConn) error { return c.Exec(ctx, setKeepAliveSQL).Close() }
-	if p.conn, err = pgx.ConnectConfig(ctx, config); err != nil {
+	p.conn, err = pgx.ConnectConfig(ctx, config)
+	if err != nil {
 		return err
 	}
 	p.charset = charsets[p.conn.PgConn().ParameterStatus("server_encoding")]
 	return p.checkPooler(ctx)
 }
 
-// checkPooler finds out whether a pooler lends connections of the server for single transactions. Then a
-// lock would belong to whoever gets the same one next.
+// checkPooler returns an error if a connection pooler shares server connections between clients. The advisory lock
+// would then belong to whichever client gets the server connection next.
 func (p *Postgres) checkPooler(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
@@ -167,7 +173,7 @@ func (p *Postgres) checkPooler(ctx context.Context) error {
 		return pid, err
 	}
 	first, err := pid(p.conn)
-	if err != nil || first == p.conn.PgConn().PID() { // there is none
+	if err != nil || first == p.conn.PgConn().PID() { // Equal process IDs mean that there is no pooler.
 		return err
 	}
 	other, err := pgx.ConnectConfig(ctx, p.conn.Config())
@@ -190,7 +196,7 @@ func (p *Postgres) Close() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = p.conn.Close(ctx) // with or without a farewell
+	_ = p.conn.Close(ctx) // The connection is closed even if this fails.
 	p.conn = nil
 	return nil
 }
@@ -223,11 +229,13 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 	return Result{Taken: len(events)}, nil
 }
 
-// queueStateChanges adds the rows that events change, each only as it is after the last of them.
+// queueStateChanges adds statements to the batch that update reservations, lines and SKUs. Each reservation and SKU
+// is written once, in its state after the last event.
 func (p *Postgres) queueStateChanges(batch *pgx.Batch, events []api.Event) error {
 	latest := make(map[string]*api.Reservation)
 	skus := make(map[string]*api.SKUSummary)
-	later := make(map[string][]*api.Event) // what has changed the lines of a sale since its last whole event
+	// later holds the exchanges and late returns of each order since the last event that contains its full state.
+	later := make(map[string][]*api.Event)
 	var erased []string
 	for i := range events {
 		switch e := &events[i]; {
@@ -249,7 +257,7 @@ func (p *Postgres) queueStateChanges(batch *pgx.Batch, events []api.Event) error
 			delete(later, e.Data.Reservation.ID)
 		}
 	}
-	if len(erased) > 0 { // before what the same buyers have reserved since
+	if len(erased) > 0 { // This comes first, so that a buyer's newer reservations keep their ID.
 		batch.Queue(eraseBuyersSQL, erased)
 	}
 	p.queueReservations(batch, latest)
@@ -263,12 +271,13 @@ func (p *Postgres) queueStateChanges(batch *pgx.Batch, events []api.Event) error
 		if err != nil {
 			return err
 		}
-		batch.Queue(upsertSKUSQL, s.SKU, s.OnHand, s.SafetyStock, s.Paused, int64(s.Version), policy, s.CreatedAt.Time(), s.UpdatedAt.Time())
+		batch.Queue(upsertSKUSQL, s.SKU, s.OnHand, s.SafetyStock, s.Paused, int64(s.Version), policy,
+			s.CreatedAt.Time(), s.UpdatedAt.Time())
 	}
 	return nil
 }
 
-// queueReservations adds the rows of reservations as columns: one statement for all.
+// queueReservations adds statements to the batch that write all given reservations and their lines.
 func (p *Postgres) queueReservations(batch *pgx.Batch, all map[string]*api.Reservation) {
 	if len(all) == 0 {
 		return
@@ -277,23 +286,27 @@ func (p *Postgres) queueReservations(batch *pgx.Batch, all map[string]*api.Reser
 	var created, expires []time.Time
 	var ended []*time.Time
 	for id, r := range all {
-		ids, statuses = append(ids, id), append(statuses, string(r.Status))
-		buyers, references = append(buyers, p.replaceUnsupportedChars(r.BuyerID)), append(references, p.replaceUnsupportedChars(r.Reference))
-		created, expires = append(created, r.CreatedAt.Time()), append(expires, r.ExpiresAt.Time())
+		ids = append(ids, id)
+		statuses = append(statuses, string(r.Status))
+		buyers = append(buyers, p.replaceUnsupportedChars(r.BuyerID))
+		references = append(references, p.replaceUnsupportedChars(r.Reference))
+		created = append(created, r.CreatedAt.Time())
+		expires = append(expires, r.ExpiresAt.Time())
 		ended = append(ended, optionalTime(r.EndedAt))
 	}
 	batch.Queue(upsertReservationsSQL, ids, statuses, buyers, references, created, expires, ended)
 	queueLines(batch, all)
 }
 
-// charsets are the encodings of databases that lack characters, as PostgreSQL names them. In others its
-// error says what is wrong.
+// charsets maps the PostgreSQL names of common single-byte encodings to their character sets. With any other
+// encoding, an unsupported character causes an error from the server.
 var charsets = map[string]*charmap.Charmap{
 	"LATIN1": charmap.ISO8859_1, "LATIN2": charmap.ISO8859_2, "LATIN9": charmap.ISO8859_15,
 	"WIN1250": charmap.Windows1250, "WIN1251": charmap.Windows1251, "WIN1252": charmap.Windows1252,
 }
 
-// escapeSKUs writes the characters of SKUs that the database can't keep by their numbers, so that no two SKUs become one.
+// escapeSKUs replaces each character of a SKU that the database cannot store with its code point, such as <U+0141>.
+// Different SKUs therefore stay different.
 func (p *Postgres) escapeSKUs(d *api.EventData) {
 	escape := func(sku *string) {
 		var b strings.Builder
@@ -324,7 +337,8 @@ func (p *Postgres) escapeSKUs(d *api.EventData) {
 	}
 }
 
-// replaceUnsupportedChars replaces the characters that the database can't keep. None can keep NUL.
+// replaceUnsupportedChars substitutes a placeholder for each character that the database cannot store. No
+// PostgreSQL database can store NUL.
 func (p *Postgres) replaceUnsupportedChars(text string) string {
 	if p.charset == nil {
 		return strings.ReplaceAll(text, "\x00", "\uFFFD")

@@ -8,8 +8,8 @@ import (
 	"stockade/router/api"
 )
 
-// The table of pre-orders has a row for each reservation that was sold before all its units had come, with the time since when it
-// can go out.
+// The table stockade_preorders has a row for each reservation that was confirmed with backordered units. Its
+// ready_at is the time from which the order can ship, or NULL until all units have arrived.
 
 const (
 	createPreorderTableSQL = `CREATE TABLE IF NOT EXISTS stockade_preorders (reservation text PRIMARY KEY, ready_at timestamptz)`
@@ -18,11 +18,13 @@ INSERT INTO stockade_preorders (reservation, ready_at) SELECT * FROM unnest($1::
 ON CONFLICT (reservation) DO UPDATE SET ready_at = excluded.ready_at`
 )
 
-// queuePreorders adds the rows that events change, each only as it is after the last of them.
+// queuePreorders adds a statement to the batch that writes each pre-order in the events, in its state after the
+// last event.
 func queuePreorders(batch *pgx.Batch, events []api.Event) {
 	all := make(map[string]api.Time)
 	for i := range events {
-		if r := events[i].Data.Reservation; r != nil && r.Status == api.StatusConfirmed && (r.ReadyAt != 0 || len(r.Backordered) > 0) {
+		r := events[i].Data.Reservation
+		if r != nil && r.Status == api.StatusConfirmed && (r.ReadyAt != 0 || len(r.Backordered) > 0) {
 			all[r.ID] = r.ReadyAt
 		}
 		if r := events[i].Data.Receipt; r != nil && (r.ReadyAt != 0 || len(r.Backordered) > 0) {
@@ -35,12 +37,13 @@ func queuePreorders(batch *pgx.Batch, events []api.Event) {
 	var ids []string
 	var ready []*time.Time
 	for id, at := range all {
-		ids, ready = append(ids, id), append(ready, optionalTime(at))
+		ids = append(ids, id)
+		ready = append(ready, optionalTime(at))
 	}
 	batch.Queue(upsertPreordersSQL, ids, ready)
 }
 
-// optionalTime is NULL for none.
+// optionalTime converts a time for a nullable column. It returns nil for the zero time.
 func optionalTime(at api.Time) *time.Time {
 	if at == 0 {
 		return nil

@@ -1,5 +1,5 @@
-// Package sink brings the events of a cluster to where they are wanted: tables in PostgreSQL, a
-// webhook, a file. Each place keeps how far it is, so that it goes on there after any failure.
+// Package sink exports the events of a cluster to PostgreSQL tables, a webhook or a file. It implements the command
+// "stockade events". Each destination stores its own cursor, so the export resumes there after any failure.
 package sink
 
 import (
@@ -17,58 +17,60 @@ import (
 	"stockade/router/client"
 )
 
-// Sink is a place for events. One goroutine calls it.
+// Sink is a destination for events. Only one goroutine calls its methods.
 type Sink interface {
-	// Open returns the cursor behind the events that the place has; "" if it never had any. It fails with
-	// errDestinationLocked as long as another process works for the same place, and can then be called again.
+	// Open returns the cursor after the last event that the destination has, or an empty string if it has none.
+	// While another process exports to the same destination, Open returns errDestinationLocked and may be called
+	// again.
 	Open(ctx context.Context) (after string, err error)
-	// Write keeps events, and the cursor behind them. After an error the sink is closed and opened
-	// again. Without events there is only a newer cursor, or a retry that was asked for.
+	// Write delivers events and stores the cursor after them. The list is empty if only the cursor has advanced, or
+	// if a retry is due. After an error, the caller closes the sink and opens it again.
 	Write(ctx context.Context, events []api.Event, after string) (Result, error)
-	// Close lets another process work for the place.
+	// Close releases the destination, so that another process can export to it.
 	Close() error
 }
 
-// Result is what became of events.
+// Result is the outcome of a Write.
 type Result struct {
-	Taken   int       // events that the place has taken, also of those that waited
-	GivenUp int       // events that it refused and that are not retried any more
-	Retry   time.Time // when to call Write again for those that it refused; zero: none waits
+	Taken   int       // The events that the destination accepted, including retries.
+	GivenUp int       // The rejected events that will not be retried.
+	Retry   time.Time // When to call Write again, or zero if no event awaits a retry.
 }
 
 var (
-	// errDestinationLocked: another process works for the same place.
 	errDestinationLocked = errors.New("another process is already exporting events to this destination")
-	// errDestinationGone: the place wants no more events, ever.
+	// errDestinationGone ends the export permanently.
 	errDestinationGone = errors.New("the destination no longer accepts events")
 )
 
 const (
-	// maxBatchEvents bounds the events of a write: some megabytes.
+	// maxBatchEvents limits a write to a few megabytes.
 	maxBatchEvents = 4096
-	// minBackoff and maxBackoff are between attempts that fail.
+	// minBackoff and maxBackoff bound the delay between failed attempts.
 	minBackoff = 100 * time.Millisecond
 	maxBackoff = 10 * time.Second
-	// standbyPollInterval is how often a process that waits for another one looks whether that has ended.
+	// standbyPollInterval is how often a standby process checks whether the active one has released the
+	// destination.
 	standbyPollInterval = time.Second
-	// maxCaughtUpAge is how old the newest event may be for a sink that has nothing left to write.
+	// maxCaughtUpAge is how old the last written event may be for the export to count as caught up.
 	maxCaughtUpAge = 10 * time.Second
 )
 
-// Worker brings events to a sink.
+// Worker reads the events of a cluster and writes them to a Sink.
 type Worker struct {
-	Events func(ctx context.Context, after string) iter.Seq2[api.Event, error] // as client.Client.Events
+	// Events streams the events after a cursor, as client.Client.Events does.
+	Events func(ctx context.Context, after string) iter.Seq2[api.Event, error]
 	Sink   Sink
-	First  string // the cursor of a sink that never had events
+	First  string // The cursor at which an empty destination starts.
 	Log    *slog.Logger
 
 	mu              sync.Mutex
-	behindSince     time.Time // since when there is something left to write; zero: there is not
+	behindSince     time.Time // When the export fell behind, or zero if it is caught up.
 	deliveredEvents prometheus.Counter
 	abandonedEvents prometheus.Counter
 }
 
-// Register adds the metrics of the worker.
+// RegisterMetrics registers the worker's Prometheus metrics.
 func (w *Worker) Register(r prometheus.Registerer) {
 	w.deliveredEvents = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "stockade_sink_events_total",
@@ -93,7 +95,7 @@ func (w *Worker) lagSeconds() float64 {
 	return time.Since(w.behindSince).Seconds()
 }
 
-// setCaughtUp notes whether everything is written.
+// setCaughtUp records whether all events are written, for the lag metric.
 func (w *Worker) setCaughtUp(caughtUp bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -104,8 +106,8 @@ func (w *Worker) setCaughtUp(caughtUp bool) {
 	}
 }
 
-// Run works until ctx ends, or until the place wants no more events, which is an error. It retries
-// whatever else fails.
+// Run exports events until ctx is done, and then returns nil. It returns an error only if the destination
+// permanently stops accepting events. It retries after all other failures.
 func (w *Worker) Run(ctx context.Context) error {
 	for pause := minBackoff; ctx.Err() == nil; pause = min(2*pause, maxBackoff) {
 		w.setCaughtUp(false)
@@ -124,7 +126,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	return nil
 }
 
-// openAndExport opens the sink and writes until something fails. worked tells that something was written.
+// openAndExport opens the sink and exports events until an error occurs. It reports whether any write succeeded.
 func (w *Worker) openAndExport(ctx context.Context) (progressed bool, err error) {
 	after, err := w.openWhenUnlocked(ctx)
 	defer func() { err = errors.Join(err, w.Sink.Close()) }()
@@ -145,8 +147,8 @@ func (w *Worker) openAndExport(ctx context.Context) (progressed bool, err error)
 	}
 }
 
-// openWhenUnlocked opens the sink as soon as no other process works for its place. Meanwhile nothing is left to do
-// here, so that nobody is alarmed.
+// openWhenUnlocked opens the sink as soon as no other process exports to its destination. While on standby, the
+// worker reports that it is caught up, so that the lag metric raises no alert.
 func (w *Worker) openWhenUnlocked(ctx context.Context) (after string, err error) {
 	for onStandby := false; ; onStandby = true {
 		after, err = w.Sink.Open(ctx)
@@ -164,16 +166,17 @@ func (w *Worker) openWhenUnlocked(ctx context.Context) (after string, err error)
 	}
 }
 
-// exportEvents writes the events after a cursor until something fails.
+// exportEvents writes the events after a cursor until an error occurs. It reports whether any write succeeded.
 func (w *Worker) exportEvents(ctx context.Context, after string) (progressed bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	read := make(chan api.Event, maxBatchEvents)
-	var readErr error // set when read is closed
+	var readErr error // It may be read once the channel is closed.
 	go func() {
 		defer close(read)
 		for e, err := range w.Events(ctx, after) {
-			if readErr = err; err != nil {
+			if err != nil {
+				readErr = err
 				return
 			}
 			select {
@@ -184,7 +187,8 @@ func (w *Worker) exportEvents(ctx context.Context, after string) (progressed boo
 			}
 		}
 	}()
-	retry, isRecent := time.NewTimer(0), false
+	isRecent := false // The last event was recent, or the stream had only a cursor to send.
+	retry := time.NewTimer(0)
 	retry.Stop()
 	defer retry.Stop()
 	for {
@@ -198,7 +202,8 @@ func (w *Worker) exportEvents(ctx context.Context, after string) (progressed boo
 				w.Log.Info("exporting events", "after", after)
 			}
 			batch, e = collectBatch(e, read)
-			after, isRecent = e.Cursor, e.Type == "" || time.Since(e.Timestamp.Time()) < maxCaughtUpAge
+			after = e.Cursor
+			isRecent = e.Type == "" || time.Since(e.Timestamp.Time()) < maxCaughtUpAge
 		case <-retry.C:
 		}
 		if len(batch) > 0 {
@@ -220,7 +225,9 @@ func (w *Worker) exportEvents(ctx context.Context, after string) (progressed boo
 	}
 }
 
-// collectBatch takes what has been read already, up to a batch. last is the newest, with or without an event.
+// collectBatch returns a batch of the given item and those that are ready in the channel, up to maxBatchEvents. An
+// item without a type carries only a cursor, and is left out of the batch. The second result is the last item, of
+// either kind.
 func collectBatch(last api.Event, read <-chan api.Event) (batch []api.Event, _ api.Event) {
 	for {
 		if last.Type != "" {

@@ -20,10 +20,10 @@ import (
 	"stockade/router/client"
 )
 
-// fakeStream is a cluster that has told of some events: event n has the cursor "c<n>".
+// fakeStream simulates the event stream of a cluster. Event n has the cursor "c<n>".
 type fakeStream struct {
 	events        []api.Event
-	firstRetained int // older ones are not kept any more
+	firstRetained int // The events before this index have been purged.
 }
 
 func newFakeStream(n int) *fakeStream {
@@ -59,7 +59,7 @@ func (s *fakeStream) read(ctx context.Context, after string) iter.Seq2[api.Event
 
 func (s *fakeStream) end() string { return "c" + strconv.Itoa(len(s.events)) }
 
-// notifyingSink is a sink that calls done when it has everything.
+// notifyingSink wraps a sink, and calls done once it has delivered everything up to the cursor end.
 type notifyingSink struct {
 	Sink
 	end  string
@@ -74,7 +74,7 @@ func (u notifyingSink) Write(ctx context.Context, events []api.Event, after stri
 	return result, err
 }
 
-// exportAll brings the events of a stream to a sink.
+// exportAll runs a worker until the sink has all events of the stream.
 func exportAll(t *testing.T, s *fakeStream, to Sink) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -85,7 +85,7 @@ func exportAll(t *testing.T, s *fakeStream, to Sink) {
 	}
 }
 
-// TestFileHasEachEventOnce: the sink goes on behind the last whole line, also when some are not kept.
+// TestFileHasEachEventOnce checks that the export resumes after the last complete line, even if events were purged.
 func TestFileHasEachEventOnce(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "events")
 	exportAll(t, newFakeStream(5), &File{Path: path})
@@ -93,7 +93,7 @@ func TestFileHasEachEventOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.Write([]byte(`{"cursor":"c6","id":"0-`)) // killed while it wrote
+	f.Write([]byte(`{"cursor":"c6","id":"0-`)) // Simulate a crash during a write.
 	f.Close()
 	exportAll(t, newFakeStream(9), &File{Path: path})
 	s := newFakeStream(15)
@@ -113,11 +113,11 @@ func TestFileHasEachEventOnce(t *testing.T) {
 		cursors = append(cursors, e.Cursor)
 	}
 	if want := strings.Fields("c1 c2 c3 c4 c5 c6 c7 c8 c9 c13 c14 c15"); !slices.Equal(cursors, want) {
-		t.Errorf("the file has %v", cursors)
+		t.Errorf("the file has the cursors %v, want %v", cursors, want)
 	}
 }
 
-// TestUnrelatedFileIsNotChanged stays as it is, however it ends.
+// TestUnrelatedFileIsNotChanged checks that Open rejects a file with other data, with or without a final newline.
 func TestUnrelatedFileIsNotChanged(t *testing.T) {
 	for _, text := range []string{"milk", "milk\nbread", "milk\n", `{"name":"milk"}`} {
 		path := filepath.Join(t.TempDir(), "list")
@@ -127,20 +127,21 @@ func TestUnrelatedFileIsNotChanged(t *testing.T) {
 		f := File{Path: path}
 		_, err := f.Open(t.Context())
 		if left, _ := os.ReadFile(path); err == nil || string(left) != text {
-			t.Errorf("%q is %q then (%v)", text, left, err)
+			t.Errorf("Open left the file %q as %q (error %v), want an error and no change", text, left, err)
 		}
 		f.Close()
 	}
 }
 
-// flakySink is a sink that can't be reached at first.
+// flakySink is a sink whose first calls to Open fail.
 type flakySink struct {
 	File
 	fails int
 }
 
 func (b *flakySink) Open(ctx context.Context) (string, error) {
-	if b.fails--; b.fails >= 0 {
+	b.fails--
+	if b.fails >= 0 {
 		return "", errors.New("out of order")
 	}
 	return b.File.Open(ctx)
@@ -150,6 +151,6 @@ func TestWorkerRetriesOpen(t *testing.T) {
 	b := &flakySink{File{Path: filepath.Join(t.TempDir(), "events")}, 2}
 	exportAll(t, newFakeStream(3), b)
 	if text, err := os.ReadFile(b.Path); err != nil || bytes.Count(text, []byte("\n")) != 3 {
-		t.Errorf("%v: %s", err, text)
+		t.Errorf("the file contains %q (error %v), want 3 lines", text, err)
 	}
 }

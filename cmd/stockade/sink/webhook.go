@@ -23,51 +23,55 @@ import (
 )
 
 const (
-	// webhookTimeout is how long a receiver may take to answer.
+	// webhookTimeout is how long a receiver may take to respond.
 	webhookTimeout = 20 * time.Second
-	// maxConcurrentDeliveries is how many events are under way at once, of different reservations.
+	// maxConcurrentDeliveries limits the requests in flight. Each has a different ordering key.
 	maxConcurrentDeliveries = 32
-	// minRetryDelay and maxRetryDelay are between attempts of an event that is refused: as long as it has been
-	// refused already.
+	// minRetryDelay and maxRetryDelay bound the delay before a rejected event is retried. Within these bounds, the
+	// delay equals the time for which the event has been failing.
 	minRetryDelay = time.Second
 	maxRetryDelay = 10 * time.Minute
-	// giveUpAfter is how long events of a subject are retried while others are received.
+	// giveUpAfter is how long a queue may keep failing, while the receiver accepts other events, before its
+	// rejected events are abandoned.
 	giveUpAfter = 3 * 24 * time.Hour
-	// maxEventsAwaitingRetry is how many events may wait for a retry, about a kilobyte each.
+	// maxEventsAwaitingRetry limits the events that await a retry. Each takes about a kilobyte.
 	maxEventsAwaitingRetry = 1000
-	// maxRetryAfter is the longest pause that a receiver can ask for.
+	// maxRetryAfter limits the delay that a receiver can request with the Retry-After header.
 	maxRetryAfter = time.Hour
-	// secretPrefix begins a secret.
+	// secretPrefix is the prefix that Standard Webhooks defines for a signing secret.
 	secretPrefix = "whsec_"
-	// maxSecretsFileBytes bounds the file of secrets.
+	// maxSecretsFileBytes limits the part of the secrets file that is used.
 	maxSecretsFileBytes = 4096
 )
 
-// Webhook posts each event, signed as Standard Webhooks says. Events of one reservation, or of one SKU,
-// come in their order. A receiver may get an event again, with the same webhook-id.
+// Webhook is a Sink that posts each event to a URL, signed according to the Standard Webhooks specification. Events
+// of the same reservation or SKU are delivered in order. Delivery is at least once, and a repeated event has the
+// same webhook-id.
 //
-// An event that is refused waits for a retry, with those behind it of the same reservation or SKU. The
-// others go on.
+// A rejected event is retried later, and blocks the later events of the same reservation or SKU. Other events
+// continue to be delivered.
 type Webhook struct {
-	URL     string
-	State   string // the file that keeps how far it is, and what waits
-	Secrets string // a file with a secret a line: the newest, and those that receivers may still know
+	URL   string
+	State string // StateFile stores the cursor and the events that await a retry.
+	// SecretsFile has one signing secret per line: the current one, and older ones that receivers may still use.
+	Secrets string
 	Log     *slog.Logger
 
 	http       http.Client
 	lockedFile *os.File
 	backoff    backoff
-	queues     map[string]*subjectQueue // what is not received yet, by subject
-	// delivered counts the events that were received, and waiting those of lanes that wait for a retry. Write
-	// begins both anew.
+	queues     map[string]*deliveryQueue // The undelivered events, by ordering key.
+	// delivered counts the accepted events, and awaitingRetry the events in queues that wait for a retry. Each
+	// Write counts both from zero.
 	delivered, awaitingRetry atomic.Int64
 }
 
-// subjectQueue has the events of one subject in their order. One goroutine posts them.
-type subjectQueue struct {
+// deliveryQueue holds the undelivered events of one reservation, SKU or buyer, in order. At most one goroutine
+// delivers them.
+type deliveryQueue struct {
 	events       []api.Event
-	failingSince time.Time // since when none was received, but refused; zero: the last one was received
-	retryAt      time.Time // not before
+	failingSince time.Time // The first failure since the last success, or zero.
+	retryAt      time.Time // The earliest time of the next attempt.
 	abandoned    []api.Event
 }
 
@@ -79,12 +83,14 @@ func (h *Webhook) Open(context.Context) (after string, err error) {
 		h.http.Transport = t
 	}
 	h.http.Timeout = webhookTimeout
-	// To follow a redirect would turn the POST into a GET without the event, which may well be answered 200.
+	// Following a redirect would turn the POST into a GET without the event. That request might return 200, and the
+	// event would be lost.
 	h.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	if _, err := h.readSigningKeys(); err != nil {
 		return "", err
 	}
-	if info, err := os.Stat(h.State); err == nil && !info.Mode().IsRegular() { // such as /dev/null, whose place it would take
+	// Saving the state would replace a device such as /dev/null.
+	if info, err := os.Stat(h.State); err == nil && !info.Mode().IsRegular() {
 		return "", fmt.Errorf("state file %s is not a regular file", h.State)
 	}
 	if h.lockedFile == nil {
@@ -99,7 +105,8 @@ func (h *Webhook) Open(context.Context) (after string, err error) {
 	return h.loadState()
 }
 
-// readSigningKeys reads the file of secrets, which may change at any time.
+// readSigningKeys reads the secrets file. It is called for each request, so that secrets can be rotated without a
+// restart.
 func (h *Webhook) readSigningKeys() (keys [][]byte, err error) {
 	text, err := os.ReadFile(h.Secrets)
 	if err != nil {
@@ -118,7 +125,7 @@ func (h *Webhook) readSigningKeys() (keys [][]byte, err error) {
 	return keys, nil
 }
 
-// Write implements Sink. It returns when all events have been received, but for those that are refused.
+// Write implements Sink. It returns when each event has been delivered, scheduled for a retry, or abandoned.
 func (h *Webhook) Write(ctx context.Context, events []api.Event, after string) (result Result, err error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -139,7 +146,8 @@ func (h *Webhook) Write(ctx context.Context, events []api.Event, after string) (
 	}
 	var abandoned []api.Event
 	for key, queue := range h.queues {
-		abandoned, queue.abandoned = append(abandoned, queue.abandoned...), nil
+		abandoned = append(abandoned, queue.abandoned...)
+		queue.abandoned = nil
 		if len(queue.events) == 0 {
 			delete(h.queues, key)
 		} else if result.Retry.IsZero() || queue.retryAt.Before(result.Retry) {
@@ -149,12 +157,14 @@ func (h *Webhook) Write(ctx context.Context, events []api.Event, after string) (
 	if err := h.saveAbandoned(abandoned); err != nil {
 		return result, err
 	}
-	result.Taken, result.GivenUp = int(h.delivered.Load()), len(abandoned)
+	result.Taken = int(h.delivered.Load())
+	result.GivenUp = len(abandoned)
 	return result, h.saveState(after)
 }
 
-// enqueueAndListDue adds events to their lanes, and returns the lanes that can be posted now.
-func (h *Webhook) enqueueAndListDue(events []api.Event) (due []*subjectQueue) {
+// enqueueAndListDue adds events to their queues, and returns the queues that can be delivered now. It resets the
+// counters for this Write.
+func (h *Webhook) enqueueAndListDue(events []api.Event) (due []*deliveryQueue) {
 	h.delivered.Store(0)
 	h.awaitingRetry.Store(0)
 	now := time.Now()
@@ -173,22 +183,23 @@ func (h *Webhook) enqueueAndListDue(events []api.Event) (due []*subjectQueue) {
 	return due
 }
 
-// enqueue adds an event to its lane.
-func (h *Webhook) enqueue(e *api.Event) *subjectQueue {
+// enqueue appends an event to the queue for its ordering key, and returns that queue.
+func (h *Webhook) enqueue(e *api.Event) *deliveryQueue {
 	if e.Type == api.EventBuyerErased {
 		h.eraseBuyer(e.Data.BuyerID)
 	}
 	key := orderingKey(e)
 	queue := h.queues[key]
 	if queue == nil {
-		queue = new(subjectQueue)
+		queue = new(deliveryQueue)
 		h.queues[key] = queue
 	}
 	queue.events = append(queue.events, *e)
 	return queue
 }
 
-// eraseBuyer takes a buyer out of what waits: it may be posted after the event that says that he is erased.
+// eraseBuyer removes a buyer ID from all queued events, because they may be delivered after the event that
+// announces the erasure.
 func (h *Webhook) eraseBuyer(buyer string) {
 	for _, queue := range h.queues {
 		for i := range queue.events {
@@ -199,7 +210,8 @@ func (h *Webhook) eraseBuyer(buyer string) {
 	}
 }
 
-// orderingKey is what events must be in order of.
+// orderingKey returns the key within which events must be delivered in order: the event's SKU, reservation ID or
+// buyer ID.
 func orderingKey(e *api.Event) string {
 	switch d := &e.Data; {
 	case d.SKU != nil:
@@ -212,8 +224,9 @@ func orderingKey(e *api.Event) string {
 	return e.Data.BuyerID
 }
 
-// deliverQueue posts the events of a lane, until one is refused.
-func (h *Webhook) deliverQueue(ctx context.Context, queue *subjectQueue) error {
+// deliverQueue delivers the events of a queue in order, until the queue is empty or has to wait for a retry. It
+// returns an error only if the whole Write must fail.
+func (h *Webhook) deliverQueue(ctx context.Context, queue *deliveryQueue) error {
 	for len(queue.events) > 0 {
 		e := &queue.events[0]
 		if err := h.backoff.wait(ctx); err != nil {
@@ -224,10 +237,11 @@ func (h *Webhook) deliverQueue(ctx context.Context, queue *subjectQueue) error {
 		if err == nil {
 			h.backoff.recordSuccess(sent)
 			h.delivered.Add(1)
-			queue.events, queue.failingSince = queue.events[1:], time.Time{}
+			queue.events = queue.events[1:]
+			queue.failingSince = time.Time{}
 			continue
 		}
-		failure := (*deliveryError)(nil)
+		var failure *deliveryError
 		if !errors.As(err, &failure) || failure.status == http.StatusGone || ctx.Err() != nil {
 			return err
 		}
@@ -237,16 +251,19 @@ func (h *Webhook) deliverQueue(ctx context.Context, queue *subjectQueue) error {
 			queue.failingSince = now
 		}
 		age := now.Sub(queue.failingSince)
-		full := h.awaitingRetry.Load() >= maxEventsAwaitingRetry || len(queue.events) >= maxEventsAwaitingRetry && age > maxRetryDelay
+		isQueueStuck := len(queue.events) >= maxEventsAwaitingRetry && age > maxRetryDelay
+		full := h.awaitingRetry.Load() >= maxEventsAwaitingRetry || isQueueStuck
 		switch {
-		case !h.backoff.isOutage() && (age > giveUpAfter || full && !failure.isOverloaded()):
-			queue.events, queue.abandoned = queue.events[1:], append(queue.abandoned, *e)
+		case !h.backoff.isOutage() && (age > giveUpAfter || (full && !failure.isOverloaded())):
+			queue.abandoned = append(queue.abandoned, *e)
+			queue.events = queue.events[1:]
 			h.Log.Error("giving up on webhook delivery", "event", e.ID, "error", err, "kept_in", h.abandonedFile())
-		case full, failure.status == http.StatusTooManyRequests: // all others wait too
+		case full, failure.status == http.StatusTooManyRequests:
+			// Retrying within this Write keeps new events from being read.
 			h.Log.Warn("webhook is not accepting events; pausing all deliveries", "event", e.ID, "error", err)
 		default:
 			pause := jitter(min(max(age, minRetryDelay), maxRetryDelay))
-			if failure.isOverloaded() && h.backoff.isOutage() { // an outage, in which the pace spaces all requests
+			if failure.isOverloaded() && h.backoff.isOutage() { // During an outage, the backoff spaces all requests.
 				pause = jitter(minRetryDelay)
 			}
 			queue.retryAt = now.Add(pause)
@@ -258,26 +275,27 @@ func (h *Webhook) deliverQueue(ctx context.Context, queue *subjectQueue) error {
 	return nil
 }
 
-// deliveryError is the reason why a delivery failed.
+// deliveryError describes a request that the receiver rejected or did not respond to.
 type deliveryError struct {
-	status     int           // 0: there was no answer
-	retryAfter time.Duration // that the receiver asked for
+	status     int           // The HTTP status, or 0 if there was no response.
+	retryAfter time.Duration // The delay from the Retry-After header, or 0.
 	error
 }
 
-// Unwrap tells errors.Is what it is.
-func (r *deliveryError) Unwrap() error { return r.error }
+// Unwrap returns the underlying error.
+func (e *deliveryError) Unwrap() error { return e.error }
 
-// isOverloaded reports whether the receiver, or what is before it, has too much to do.
-func (r *deliveryError) isOverloaded() bool {
-	switch r.status {
+// isOverloaded reports whether the receiver, or a proxy in front of it, is overloaded or unreachable.
+func (e *deliveryError) isOverloaded() bool {
+	switch e.status {
 	case 0, http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return true
 	}
-	return r.retryAfter > 0
+	return e.retryAfter > 0
 }
 
-// send posts an event once. It fails with a refusal if that is the receiver's doing.
+// send posts an event once. It returns a *deliveryError if the request fails or is rejected, and another error for
+// a local failure.
 func (h *Webhook) send(ctx context.Context, e *api.Event) error {
 	message := *e
 	message.Cursor = ""
@@ -302,7 +320,7 @@ func (h *Webhook) send(ctx context.Context, e *api.Event) error {
 	if err != nil {
 		return &deliveryError{error: err}
 	}
-	_, _ = io.Copy(io.Discard, io.LimitReader(res.Body, 64<<10)) // so that the connection can be used again
+	_, _ = io.Copy(io.Discard, io.LimitReader(res.Body, 64<<10)) // Draining the body lets the connection be reused.
 	_ = res.Body.Close()
 	to := res.Header.Get("Location")
 	switch {
@@ -318,7 +336,7 @@ func (h *Webhook) send(ctx context.Context, e *api.Event) error {
 	return &deliveryError{res.StatusCode, parseRetryAfter(res.Header.Get("Retry-After")), err}
 }
 
-// parseRetryAfter reads the header of that name: seconds, or a date.
+// parseRetryAfter converts a Retry-After header, in seconds or as a date, to a delay of at most maxRetryAfter.
 func parseRetryAfter(text string) time.Duration {
 	pause := time.Duration(0)
 	if seconds, err := strconv.ParseUint(text, 10, 31); err == nil {
@@ -329,7 +347,8 @@ func parseRetryAfter(text string) time.Duration {
 	return min(max(pause, 0), maxRetryAfter)
 }
 
-// sign makes a signature with each key, so that receivers may know an old one.
+// sign returns the value of the signature header. It has one signature for each key, so that a receiver with an
+// older secret can still verify it.
 func sign(keys [][]byte, id, timestamp string, body []byte) string {
 	var all []string
 	for _, key := range keys {
@@ -346,6 +365,7 @@ func (h *Webhook) Close() error {
 		return nil
 	}
 	err := h.lockedFile.Close()
-	h.lockedFile, h.queues = nil, nil
+	h.lockedFile = nil
+	h.queues = nil
 	return err
 }

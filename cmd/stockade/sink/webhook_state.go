@@ -13,10 +13,10 @@ import (
 	"stockade/router/api"
 )
 
-// loadState reads the state: a line with the cursor, and one for each event that waits for a retry, those of
-// one subject in their order.
+// loadState reads the state file, and returns its cursor. The cursor is on the first line. Each further line is an
+// event that awaits a retry. Events with the same ordering key are in order.
 func (h *Webhook) loadState() (after string, err error) {
-	h.queues = make(map[string]*subjectQueue)
+	h.queues = make(map[string]*deliveryQueue)
 	text, err := os.ReadFile(h.State)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
@@ -41,7 +41,8 @@ func (h *Webhook) loadState() (after string, err error) {
 	}
 }
 
-// saveState writes the state. It syncs: after a power failure an empty file would skip events.
+// saveState replaces the state file atomically. It calls fsync first, because an empty file after a power failure
+// would skip events.
 func (h *Webhook) saveState(after string) error {
 	var waiting []api.Event
 	for _, queue := range h.queues {
@@ -58,10 +59,11 @@ func (h *Webhook) saveState(after string) error {
 	return os.Rename(part, h.State)
 }
 
-// abandonedFile has the events that were given up, as lines that can be added to the state.
+// abandonedFile returns the path of the file with the events that are no longer retried. Appending its lines to the
+// state file retries them.
 func (h *Webhook) abandonedFile() string { return h.State + ".refused" }
 
-// saveAbandoned puts events that are given up where people find them.
+// saveAbandoned appends events to the file of abandoned events.
 func (h *Webhook) saveAbandoned(events []api.Event) error {
 	if len(events) == 0 {
 		return nil
@@ -73,7 +75,7 @@ func (h *Webhook) saveAbandoned(events []api.Event) error {
 	return writeAndSync(h.abandonedFile(), os.O_APPEND, text)
 }
 
-// encodeJSONLines has a line of JSON for each event, without its cursor.
+// encodeJSONLines returns one line of JSON for each event, without its cursor.
 func encodeJSONLines(events []api.Event) ([]byte, error) {
 	var text bytes.Buffer
 	encode := json.NewEncoder(&text)
@@ -86,7 +88,7 @@ func encodeJSONLines(events []api.Event) ([]byte, error) {
 	return text.Bytes(), nil
 }
 
-// writeAndSync writes text to a file at once, and syncs it.
+// writeAndSync writes text to a file, and calls fsync. flag is os.O_TRUNC or os.O_APPEND.
 func writeAndSync(name string, flag int, text []byte) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|flag, 0o600)
 	if err != nil {

@@ -24,16 +24,17 @@ import (
 	"stockade/router/api"
 )
 
-// receiver is a webhook in this process, where time is virtual. It remembers what it has received.
+// receiver is an in-process webhook endpoint, which works with virtual time. It records the events that it accepts.
 type receiver struct {
-	t       *testing.T
-	dir     string
-	keys    [][]byte
-	respond func(e *api.Event, w http.ResponseWriter) // writes nothing if it takes the event; nil: it takes all
+	t    *testing.T
+	dir  string
+	keys [][]byte
+	// respond can reject an event by writing a status. If it is nil, the receiver accepts all events.
+	respond func(e *api.Event, w http.ResponseWriter)
 
 	mu       sync.Mutex
 	requests int
-	received map[string][]string // ids of events, by reservation
+	received map[string][]string // The IDs of the accepted events, by ordering key.
 }
 
 func newReceiver(t *testing.T) *receiver {
@@ -48,7 +49,7 @@ func newReceiver(t *testing.T) *receiver {
 	return r
 }
 
-// newWebhook is a new process that posts to the receiver.
+// newWebhook returns a sink for this receiver, as a restarted process would create it.
 func (r *receiver) newWebhook() *Webhook {
 	return &Webhook{
 		URL: "http://shop/stock", State: filepath.Join(r.dir, "state"), Secrets: filepath.Join(r.dir, "secrets"),
@@ -58,20 +59,20 @@ func (r *receiver) newWebhook() *Webhook {
 
 // RoundTrip implements http.RoundTripper.
 func (r *receiver) RoundTrip(req *http.Request) (*http.Response, error) {
-	time.Sleep(time.Millisecond) // others are sent meanwhile
+	time.Sleep(time.Millisecond) // Let other requests overlap with this one.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.requests++
 	w := httptest.NewRecorder()
 	if req.Method != http.MethodPost {
-		return w.Result(), nil // as pages for people do
+		return w.Result(), nil // An ordinary web page returns 200 for a GET.
 	}
 	body, _ := io.ReadAll(req.Body)
 	var e api.Event
 	err := json.Unmarshal(body, &e)
 	id := req.Header.Get("webhook-id")
 	if err != nil || id != e.ID || e.Cursor != "" || sign(r.keys, id, req.Header.Get("webhook-timestamp"), body) != req.Header.Get("webhook-signature") {
-		r.t.Errorf("%v: %v %s", err, req.Header, body)
+		r.t.Errorf("got the headers %v and the body %s (error %v), want a signed event with its ID and no cursor", req.Header, body, err)
 	}
 	if r.respond != nil {
 		r.respond(&e, w)
@@ -82,18 +83,18 @@ func (r *receiver) RoundTrip(req *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-// expectReceived compares what was received.
+// expectReceived checks the event IDs that were accepted for the reservations r0, r1 and so on.
 func (r *receiver) expectReceived(want ...string) {
 	r.t.Helper()
 	for i, want := range want {
 		if all := r.received["r"+strconv.Itoa(i)]; strings.Join(all, " ") != want {
-			r.t.Errorf("r%d got %v", i, all)
+			r.t.Errorf("the receiver accepted for r%d the events %v, want [%s]", i, all, want)
 		}
 	}
 }
 
-// TestWebhook: a receiver that fails now and then gets all events of a reservation in order, signed with
-// both secrets, and each retry has the same id.
+// TestWebhook checks that a receiver with occasional failures gets the events of each reservation in order. Each
+// request is signed with both secrets, and a retry has the same ID.
 func TestWebhook(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		r := newReceiver(t)
@@ -108,8 +109,8 @@ func TestWebhook(t *testing.T) {
 	})
 }
 
-// TestRejectedEventIsRetried: an event that the receiver refuses stops only those of its reservation, also
-// across a restart, and comes as soon as the receiver takes it. A redirect is a refusal.
+// TestRejectedEventIsRetried checks that a rejected event blocks only its own reservation, even across a restart. A
+// redirect counts as a rejection.
 func TestRejectedEventIsRetried(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		r := newReceiver(t)
@@ -130,7 +131,7 @@ func TestRejectedEventIsRetried(t *testing.T) {
 			}
 			first, _ := strconv.Atoi(strings.TrimPrefix(after, "c"))
 			if result, err := h.Write(t.Context(), s.events[first:], s.end()); err != nil || result.Retry.IsZero() {
-				t.Fatalf("%+v, %v", result, err)
+				t.Fatalf("Write returned %+v and the error %v, want a retry time", result, err)
 			}
 			h.Close()
 		}
@@ -141,7 +142,8 @@ func TestRejectedEventIsRetried(t *testing.T) {
 	})
 }
 
-// TestErasedBuyer: what waits is posted without a buyer who was erased meanwhile. Events without a reservation arrive too.
+// TestErasedBuyer checks that a queued event loses the ID of a buyer who is erased before its delivery. It also
+// checks that events without a reservation are delivered.
 func TestErasedBuyer(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		r, s := newReceiver(t), newFakeStream(3)
@@ -163,18 +165,18 @@ func TestErasedBuyer(t *testing.T) {
 		h.Close()
 		r.respond = func(e *api.Event, _ http.ResponseWriter) {
 			if e.Data.Reservation != nil && e.Data.Reservation.BuyerID != "" {
-				t.Errorf("%s names her", e.Type)
+				t.Errorf("the event %s has a buyer ID, want it to be erased", e.Type)
 			}
 		}
 		exportAll(t, s, r.newWebhook())
 		r.expectReceived("0-0-0", "0-1-0")
 		if len(r.received["ann"]) != 1 {
-			t.Errorf("received: %v", r.received)
+			t.Errorf("the receiver accepted %v, want one erasure event for ann", r.received)
 		}
 	})
 }
 
-// streamWithDistinctReservations is a stream with a reservation for each event.
+// streamWithDistinctReservations returns a stream in which each event belongs to a different reservation.
 func streamWithDistinctReservations(n int) *fakeStream {
 	s := newFakeStream(n)
 	for i := range s.events {
@@ -183,8 +185,8 @@ func streamWithDistinctReservations(n int) *fakeStream {
 	return s
 }
 
-// TestManyRejectedEvents: when too many wait, further ones are given up, and others still arrive. What was
-// given up can be added to the state.
+// TestManyRejectedEvents checks that rejected events are abandoned once too many await a retry, while other events
+// are still delivered. Appending the abandoned events to the state file delivers them.
 func TestManyRejectedEvents(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		const n = 2*maxEventsAwaitingRetry + 400
@@ -200,7 +202,8 @@ func TestManyRejectedEvents(t *testing.T) {
 		}
 		result, err := h.Write(t.Context(), s.events, s.end())
 		if err != nil || result.Taken != n/2 || result.GivenUp == 0 || result.GivenUp > n/2-maxEventsAwaitingRetry || len(r.received) != n/2 {
-			t.Fatalf("%+v, %v: %d of %d were received", result, err, len(r.received), n)
+			t.Fatalf("Write returned %+v (error %v) and delivered %d of %d events, want half delivered and some abandoned",
+				result, err, len(r.received), n)
 		}
 		h.Close()
 		refused, err := os.ReadFile(h.abandonedFile())
@@ -213,17 +216,18 @@ func TestManyRejectedEvents(t *testing.T) {
 		r.respond = nil
 		exportAll(t, s, r.newWebhook())
 		if len(r.received) != n {
-			t.Errorf("%d of %d were received", len(r.received), n)
+			t.Errorf("%d events were delivered, want %d", len(r.received), n)
 		}
 	})
 }
 
-// TestReceiverIsDown: a receiver that fails for everything for hours gets few requests, and then all
-// events.
+// TestReceiverIsDown checks that a receiver gets few requests during an outage of hours, and all events afterwards.
 func TestReceiverIsDown(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		const n, hours = maxEventsAwaitingRetry + 200, 2
-		r, down, asked := newReceiver(t), time.Now().Add(hours*time.Hour), 0
+		r := newReceiver(t)
+		down := time.Now().Add(hours * time.Hour)
+		asked := 0
 		r.respond = func(_ *api.Event, w http.ResponseWriter) {
 			if time.Now().Before(down) {
 				w.WriteHeader(http.StatusInternalServerError)
@@ -232,13 +236,14 @@ func TestReceiverIsDown(t *testing.T) {
 		}
 		exportAll(t, streamWithDistinctReservations(n), r.newWebhook())
 		if len(r.received) != n || time.Since(down) > 2*maxRetryDelay || asked > hours*500 {
-			t.Errorf("%d events came, %s after it worked again; meanwhile it was asked %d times", len(r.received), time.Since(down), asked)
+			t.Errorf("%d events arrived within %s after an outage with %d requests, want %d within %s and at most %d requests",
+				len(r.received), time.Since(down), asked, n, 2*maxRetryDelay, hours*500)
 		}
 	})
 }
 
-// TestReceiverRestarts: many requests that fail at the same moment are one failure, so a receiver that was
-// away for a second has everything soon after. After a longer time no event waits for longer than all do.
+// TestReceiverRestarts checks that simultaneous failures raise the backoff only once, so delivery resumes quickly
+// after a short outage. After a long outage, no event waits much longer than maxBackoff.
 func TestReceiverRestarts(t *testing.T) {
 	for away, within := range map[time.Duration]time.Duration{time.Second: 3 * time.Second, time.Hour: 2 * maxBackoff} {
 		simtime.Test(t, func(t *testing.T) {
@@ -251,13 +256,13 @@ func TestReceiverRestarts(t *testing.T) {
 			}
 			exportAll(t, streamWithDistinctReservations(n), r.newWebhook())
 			if len(r.received) != n || time.Since(down) > within {
-				t.Errorf("%d events came, %s after it worked again", len(r.received), time.Since(down))
+				t.Errorf("%d events arrived within %s after the outage, want %d within %s", len(r.received), time.Since(down), n, within)
 			}
 		})
 	}
 }
 
-// TestRetryAfterIsRespected: nothing is sent before the time that the receiver names, in either form.
+// TestRetryAfterIsRespected checks both forms of the Retry-After header: seconds and a date.
 func TestRetryAfterIsRespected(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		r, began := newReceiver(t), time.Now()
@@ -268,13 +273,13 @@ func TestRetryAfterIsRespected(t *testing.T) {
 				w.WriteHeader(http.StatusTooManyRequests)
 			case 2:
 				if waited := time.Since(began); waited < time.Minute {
-					t.Errorf("it came again after %s", waited)
+					t.Errorf("the first retry came after %s, want at least a minute", waited)
 				}
 				w.Header().Set("Retry-After", began.Add(5*time.Minute).UTC().Format(http.TimeFormat))
 				w.WriteHeader(http.StatusServiceUnavailable)
 			case 3:
 				if waited := time.Since(began); waited < 5*time.Minute-time.Second {
-					t.Errorf("it came again after %s", waited)
+					t.Errorf("the second retry came after %s, want at least five minutes", waited)
 				}
 			}
 		}
@@ -283,7 +288,8 @@ func TestRetryAfterIsRespected(t *testing.T) {
 	})
 }
 
-// TestStatusGoneStopsExport: a receiver that answers 410 gets nothing more than was under way: an event of each reservation.
+// TestStatusGoneStopsExport checks that a 410 response ends the export. Only the requests in flight, one per
+// reservation, may still arrive.
 func TestStatusGoneStopsExport(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		r := newReceiver(t)
@@ -292,13 +298,13 @@ func TestStatusGoneStopsExport(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		if err := w.Run(ctx); !errors.Is(err, errDestinationGone) || r.requests > 3 {
-			t.Errorf("%v after %d requests", err, r.requests)
+			t.Errorf("Run returned %v after %d requests, want errDestinationGone after at most 3", err, r.requests)
 		}
 	})
 }
 
-// TestConnectionsAreReused: a receiver gets about as many connections as events are posted at once, and not
-// one for each event.
+// TestConnectionsAreReused checks that the number of connections depends on the concurrency, not on the number of
+// events.
 func TestConnectionsAreReused(t *testing.T) {
 	r, connections := newReceiver(t), new(atomic.Int64)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
@@ -313,29 +319,29 @@ func TestConnectionsAreReused(t *testing.T) {
 	h.URL, h.http.Transport = server.URL, nil
 	exportAll(t, streamWithDistinctReservations(20*maxConcurrentDeliveries), h)
 	if n := connections.Load(); n > 2*maxConcurrentDeliveries {
-		t.Errorf("%d connections for %d events", n, 20*maxConcurrentDeliveries)
+		t.Errorf("the webhook opened %d connections, want at most %d for %d events", n, 2*maxConcurrentDeliveries, 20*maxConcurrentDeliveries)
 	}
 }
 
-// TestSignature is the example of the specification.
+// TestSignature checks the example from the Standard Webhooks specification.
 func TestSignature(t *testing.T) {
 	key, err := base64.StdEncoding.DecodeString("MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got := sign([][]byte{key}, "msg_p5jXN8AQM9LWM0D4loKWxJek", "1614265330", []byte(`{"test": 2432232314}`)); got != "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=" {
-		t.Errorf("the signature is %s", got)
+		t.Errorf("sign returned %s, want the signature from the specification", got)
 	}
 }
 
-// TestStateNeedsAFile: the state would take the place of /dev/null.
+// TestStateNeedsAFile checks that /dev/null is rejected as the state file, because saving would replace it.
 func TestStateNeedsAFile(t *testing.T) {
 	h := newReceiver(t).newWebhook()
 	if err := os.Symlink(os.DevNull, h.State); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := h.Open(t.Context()); err == nil {
-		t.Error("a device is taken for a file")
+		t.Error("Open accepted a device as the state file, want an error")
 	}
 	_ = h.Close()
 }

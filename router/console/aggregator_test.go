@@ -16,14 +16,14 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// fakeCounters are a process's, and its clients.
+// fakeCounters simulates the request counters of a process.
 type fakeCounters struct {
 	mu        sync.Mutex
 	requests  Outcomes
 	durations Durations
 }
 
-// sell counts ten reservations, and refusals.
+// sell counts ten successful reservations and the given number of sold-out rejections.
 func (c *fakeCounters) sell(soldOut int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -50,7 +50,7 @@ func (c *fakeCounters) source(busy ...allocator.SKU) Source {
 	}
 }
 
-// fakeNode answers with the samples of a recorder.
+// fakeNode responds with the samples of a recorder.
 type fakeNode struct {
 	shardrpc.Node
 	*Recorder
@@ -58,7 +58,7 @@ type fakeNode struct {
 
 func (n fakeNode) Samples(_ context.Context, after int64) ([]byte, error) { return n.Since(after), nil }
 
-// fakeRouter knows no node.
+// fakeRouter reports an empty cluster, and counts the requests for its status.
 type fakeRouter struct{ clusterCalls int }
 
 func (r *fakeRouter) Cluster(context.Context) (v api.Cluster, _ error) {
@@ -67,7 +67,7 @@ func (r *fakeRouter) Cluster(context.Context) (v api.Cluster, _ error) {
 }
 func (*fakeRouter) Operations(*api.Cluster) (o api.Operations) { return o }
 
-// Stock is ten units in two shards, two of which are on their way from 0 to 1.
+// Stock returns ten units in two shards. Two of the units are in transit from shard 0 to shard 1.
 func (*fakeRouter) Stock(_ context.Context, sku string, _ bool) (s router.Stock, _ error) {
 	s.Cut = allocator.Cut{
 		{
@@ -84,9 +84,9 @@ func (*fakeRouter) Stock(_ context.Context, sku string, _ bool) (s router.Stock,
 	return s, nil
 }
 
-// TestWatch has two nodes sell for some seconds. Who looks later sees all of them, added up; two who look
-// at the same time cost one question.
-func TestWatch(t *testing.T) {
+// TestAggregator runs a sale on two nodes. A viewer that connects later must get the sum of both nodes for each second,
+// and concurrent viewers must share one query.
+func TestAggregator(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		stop := make(chan struct{})
 		defer close(stop)
@@ -98,7 +98,7 @@ func TestWatch(t *testing.T) {
 			nodes[shardrpc.NodeID([]string{"a", "b"}[i])] = fakeNode{Recorder: r}
 			go r.Run(sells[i].source([][]allocator.SKU{{"shoes"}, nil}[i]...), stop)
 		}
-		time.Sleep(time.Second / 2) // the recorders wake at full seconds
+		time.Sleep(time.Second / 2) // The recorders take their samples at full seconds.
 		for range 5 {
 			for i := range sells {
 				sells[i].sell(i)
@@ -112,14 +112,14 @@ func TestWatch(t *testing.T) {
 		last := new(Last)
 		m, err := w.Next(t.Context(), r, "", last)
 		if err != nil || len(m.Seconds) < 4 || m.Name != "shoes" || m.SKU == nil || len(m.Busy) != 1 {
-			t.Fatalf("%+v, %v", m, err)
+			t.Fatalf("the first update is %+v (error %v), want at least 4 seconds and shoes as the only busy SKU", m, err)
 		}
 		s := m.Seconds[2]
 		if s.Reserved != 20 || s.SoldOut != 1 || s.P50 != 1 || s.P99 != 8 {
-			t.Errorf("a second of both nodes: %+v", s)
+			t.Errorf("the sum of both nodes is %+v, want 20 reserved, 1 sold out, p50 of 1 ms and p99 of 8 ms", s)
 		}
 		if b := m.Busy[0]; b.Rate != 0 || b.OnHand != 10 || b.Oversold != 0 || b.Stranded != 2 {
-			t.Errorf("what sells: %+v", b)
+			t.Errorf("the busy SKU is %+v, want a rate of 0, 10 on hand, 0 oversold and 2 stranded", b)
 		}
 		asked := r.clusterCalls
 		for range 2 {
@@ -129,16 +129,17 @@ func TestWatch(t *testing.T) {
 		m, _ = w.Next(t.Context(), r, "", last)
 		synctest.Wait()
 		if len(m.Seconds) != resendSeconds+1 || r.clusterCalls != asked+1 {
-			t.Errorf("the next second: %d seconds, asked %d times", len(m.Seconds), r.clusterCalls-asked)
+			t.Errorf("the next update has %d seconds and caused %d queries, want %d and 1",
+				len(m.Seconds), r.clusterCalls-asked, resendSeconds+1)
 		}
 		time.Sleep(History + 10*time.Second)
 		if m, _ = w.Next(t.Context(), r, "", new(Last)); len(m.Seconds) > int(History/time.Second) {
-			t.Errorf("%d seconds are kept", len(m.Seconds))
+			t.Errorf("%d seconds were retained, want at most %v", len(m.Seconds), History)
 		}
 	})
 }
 
-// TestProblems has what only samples show, beside what the cluster says of itself.
+// TestProblems checks how the problems in the samples combine with those in the cluster's status.
 func TestProblems(t *testing.T) {
 	leader := "a"
 	nodes := []api.Node{{ID: "a", Alive: true}, {ID: "b"}}
@@ -146,7 +147,7 @@ func TestProblems(t *testing.T) {
 	failed := []api.Second{{Reserved: 9, Failed: 1}}
 	for name, c := range map[string]struct {
 		m    api.Moment
-		want []bool // severe or not
+		want []bool // Whether each problem is severe.
 	}{
 		"none":                     {api.Moment{Cluster: api.Cluster{Shards: []api.Shard{led}, Nodes: nodes[:1]}}, nil},
 		"requests":                 {api.Moment{Seconds: failed}, []bool{false}},
@@ -156,34 +157,34 @@ func TestProblems(t *testing.T) {
 		got := findProblems(&c.m)
 		for i, p := range got {
 			if p.What == "" || p.Do == "" || p.Command == "" || i < len(c.want) && p.Severe != c.want[i] {
-				t.Errorf("%s: problem %d is %+v", name, i, p)
+				t.Errorf("%s: problem %d is %+v, want all texts set and the severities %v", name, i, p, c.want)
 			}
 		}
 		if len(got) != len(c.want) {
-			t.Errorf("%s: %d problems: %+v", name, len(got), got)
+			t.Errorf("%s: got the problems %+v, want %d", name, got, len(c.want))
 		}
 	}
 }
 
-// TestDemandRate has the first order of a day, for three units: that is no flood.
+// TestDemandRate checks that a single order for three units does not appear as a high rate.
 func TestDemandRate(t *testing.T) {
 	first := api.BusySKU{SKU: "hat", Rate: 31, Asked: 3}
 	seconds := []clusterSecond{{}, {skus: []api.BusySKU{first}}, {skus: []api.BusySKU{{SKU: "hat", Rate: 1, Asked: 3}}}}
 	if got := listBusySKUs(seconds)[0].Rate; got != .3 {
-		t.Errorf("%v units a second", got)
+		t.Errorf("after one order, the rate is %v units per second, want 0.3", got)
 	}
-	seconds[2].skus[0].Asked = 103 // and then comes one, and another leader
+	seconds[2].skus[0].Asked = 103 // 100 more units are requested, and then the leader changes.
 	seconds = append(seconds, clusterSecond{skus: []api.BusySKU{{SKU: "hat", Asked: 7}}})
 	if got := listBusySKUs(seconds)[0].Rate; got != 10.3 {
-		t.Errorf("%v units a second", got)
+		t.Errorf("after a leader change, the rate is %v units per second, want 10.3", got)
 	}
 }
 
-// TestDescribeSaleState covers what is said of a SKU's sale.
+// TestDescribeSaleState checks each status line of a SKU.
 func TestDescribeSaleState(t *testing.T) {
 	now := time.UnixMilli(1_000_000_000)
 	at := func(d time.Duration) api.Time { return api.TimeOf(now.Add(d)) }
-	// sale is one of a hundred units, of which so many were left in each second.
+	// sale returns a sale of 100 units, with the given available units in each second.
 	sale := func(left ...int64) (seconds []api.Second) {
 		for i, n := range left {
 			seconds = append(seconds, api.Second{At: int64(i + 1), Stock: &api.Sums{OnHand: 100, Available: n, Reserved: 100 - n}})
@@ -203,16 +204,17 @@ func TestDescribeSaleState(t *testing.T) {
 		"Sold out: a component is out of stock": {api.SKU{Components: []api.Component{{}}}, nil},
 		"Sells out in about 15 s":               {api.SKU{Sums: api.Sums{OnHand: 100, Available: 75}}, sale(100, 95, 90, 85, 80, 75)},
 		"Sold out after 3 s. 7 reserved units may be released": {api.SKU{Sums: api.Sums{OnHand: 100, Reserved: 7}}, sale(100, 60, 20, 0, 1, 0)},
-		"Sold out. 3 reserved units may be released":           {api.SKU{Sums: api.Sums{OnHand: 100, Reserved: 3}}, sale(98, 60, 0)}, // it began five minutes ago
+		// The sale began before the first sample.
+		"Sold out. 3 reserved units may be released": {api.SKU{Sums: api.Sums{OnHand: 100, Reserved: 3}}, sale(98, 60, 0)},
 		"Sold out": {api.SKU{Sums: api.Sums{OnHand: 100, Committed: 100}}, sale(50, 0)},
 	} {
 		if got := describeSaleState(&api.Moment{SKU: &c.sku, Seconds: c.seconds}, now); got != want {
-			t.Errorf("%q, want %q", got, want)
+			t.Errorf("describeSaleState returned %q, want %q", got, want)
 		}
 	}
 }
 
-// TestExplainMissingData tells calm from an outage.
+// TestExplainMissingData checks that an outage is distinguished from a period without sales.
 func TestExplainMissingData(t *testing.T) {
 	leader := "a"
 	led, leaderless := api.Shard{Leader: &leader}, api.Shard{Shard: 1}
@@ -234,7 +236,7 @@ func TestExplainMissingData(t *testing.T) {
 		{api.Moment{Seconds: failed}, nil, "reservation requests are failing"},
 	} {
 		if got := explainMissingData(&c.m, c.err); got != c.want {
-			t.Errorf("%q, want %q", got, c.want)
+			t.Errorf("explainMissingData returned %q, want %q", got, c.want)
 		}
 	}
 }
@@ -257,6 +259,6 @@ func TestHealthSummary(t *testing.T) {
 // TestEmptyRecorder checks that a recorder without samples returns valid JSON.
 func TestEmptyRecorder(t *testing.T) {
 	if text := new(Recorder).Since(0); !json.Valid(text) {
-		t.Errorf("no samples: %s", text)
+		t.Errorf("an empty recorder returned %q, want valid JSON", text)
 	}
 }
