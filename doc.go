@@ -1,14 +1,16 @@
 // Package stockade is the root of the repository and has no code of its own.
 //
-// Stockade is a cluster that holds stock counts in memory, replicates them with
-// Raft, and hands out reservations at flash-sale rates without overselling. The
-// program is cmd/stockade. The packages, from the inside out: allocator (the
-// deterministic stock state machine), raftfsm (its log and snapshots), shard (a
-// node with its replicas), shard/shardrpc (the contract between nodes), router
-// (from a request to its shard), router/httpapi (the HTTP API) and router/api
-// (its JSON documents).
+// Stockade is a cluster that keeps stock levels in memory, replicates them with Raft, and serves reservations at
+// flash-sale rates without overselling. The program is cmd/stockade. These are the main packages, from the core
+// outward:
+//   - allocator: the deterministic state machine for stock and reservations.
+//   - raftfsm: the connection between that state machine and Raft's log and snapshots.
+//   - shard: a node and its replicas.
+//   - shard/shardrpc: the requests that nodes and routers send to shards.
+//   - router: the routing of each request to its shard.
+//   - router/httpapi: the HTTP API.
+//   - router/api: the JSON types of that API.
 //
-// The tests in this directory check the repository itself: links between documents,
-// references to places outside of it, and tests that sleep. What packages may import
-// and how long things may be is in .golangci.yml.
+// The tests in this directory check the repository itself for broken links between documents, references to
+// external paths, and tests that sleep. The rules for imports and for the length of functions are in .golangci.yml.
 package stockade

@@ -13,9 +13,10 @@ import (
 	"stockade/docs"
 )
 
-// These tests check the repository for what .golangci.yml has no linter for.
+// These tests enforce the rules of the repository for which .golangci.yml has no linter.
 
-// textFiles reads what people wrote, by path from the root.
+// readRepositoryFiles returns the content of every file except Git data, build output and dependencies, by its path
+// from the root.
 func textFiles(t *testing.T) map[string]string {
 	t.Helper()
 	files := make(map[string]string)
@@ -23,7 +24,8 @@ func textFiles(t *testing.T) map[string]string {
 		if err != nil {
 			return err
 		}
-		if slices.Contains([]string{".git", "bin", "dist", "node_modules"}, entry.Name()) { // .git is a file in a work tree beside the first
+		// In a linked worktree, .git is a file instead of a directory.
+		if slices.Contains([]string{".git", "bin", "dist", "node_modules"}, entry.Name()) {
 			if entry.IsDir() {
 				return filepath.SkipDir
 			}
@@ -42,17 +44,17 @@ func textFiles(t *testing.T) map[string]string {
 	return files
 }
 
-// foreignPlaces are folders of somebody's machine or beside a checkout, and mirrors of modules.
-// They are put together here so that this file does not have them.
+// forbiddenReferences lists directories that are specific to one machine or are outside the checkout, and module
+// mirrors. The strings are concatenated so that this file does not contain them.
 var foreignPlaces = []string{"../" + "shared", "/wo" + "rk/", "/ro" + "ot/", "/ho" + "me/", "/Us" + "ers/", ".lib" + "rary", "proxy.golang" + ".org", "sum.golang" + ".org"}
 
-// TestRepositoryStandsAlone finds references to places outside the repository.
+// TestRepositoryStandsAlone finds references to paths and hosts outside the repository.
 func TestRepositoryStandsAlone(t *testing.T) {
 	for name, text := range textFiles(t) {
 		text = strings.ReplaceAll(text, "/proc/1/ro"+"ot/", "") // the files of another container
 		for _, place := range foreignPlaces {
 			if before, _, found := strings.Cut(text, place); found {
-				t.Errorf("%s:%d: %q is a place outside the repository", name, 1+strings.Count(before, "\n"), place)
+				t.Errorf("%s:%d: %q refers to something outside the repository", name, 1+strings.Count(before, "\n"), place)
 			}
 		}
 	}
@@ -73,7 +75,7 @@ func renderedPages(t *testing.T) map[string]string {
 		}
 		html, err := docs.Render([]byte(text))
 		if err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("cannot render %s: %v", name, err)
 		}
 		pages[name] = string(html)
 	}
@@ -94,7 +96,7 @@ func TestDocumentLinks(t *testing.T) {
 				target = path.Join(path.Dir(name), file)
 			}
 			if _, err := os.Stat(target); err != nil {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s has a broken link: %v", name, err)
 			} else if anchor != "" && !hasSection(pages[target], anchor) {
 				t.Errorf("%s: %s has no section #%s", name, target, anchor)
 			}
@@ -118,15 +120,15 @@ func TestManualContents(t *testing.T) {
 	}
 }
 
-// TestNobodySleeps finds tests that wait by the clock. In a bubble of virtual time a sleep
-// takes no time and is exact.
+// TestTestsDoNotSleep finds tests that sleep in real time. Sleeping is allowed in virtual time, where it is instant
+// and exact.
 func TestNobodySleeps(t *testing.T) {
 	for name, text := range textFiles(t) {
 		if !strings.HasSuffix(name, "_test.go") || name == "tidy_test.go" {
 			continue
 		}
 		if strings.Contains(text, "synctest.Test(") {
-			t.Errorf("%s: use internal/testutil/simtime instead of synctest, it says why", name)
+			t.Errorf("%s: use internal/testutil/simtime instead of synctest (its documentation explains why)", name)
 		}
 		if strings.Contains(text, "time.Sleep(") && !strings.Contains(text, `/internal/testutil/simtime"`) && !strings.Contains(text, `"testing/synctest"`) {
 			t.Errorf("%s: wait for the event instead of sleeping, or use internal/testutil/simtime", name)

@@ -7,14 +7,16 @@ import (
 	"time"
 )
 
+// arrival is the scheduled time of one request.
 type arrival struct {
-	n   int64         // of the run
-	due time.Duration // since the start of the run; in a closed loop the time when it was taken
+	n int64 // The sequence number of the request in the run.
+	// The time since the start of the run. In a closed loop, a request is due when a worker asks for it.
+	due time.Duration
 }
 
 // schedule determines when requests are due. It is safe for concurrent use.
 type schedule interface {
-	// next returns the next arrival; false if the run ends before it.
+	// next returns the next arrival. It returns false if the run ends before that arrival.
 	next(now time.Duration) (arrival, bool)
 }
 
@@ -35,19 +37,19 @@ func (s *closedLoop) next(now time.Duration) (arrival, bool) {
 	return arrival{s.n - 1, now}, true
 }
 
-// openLoop makes requests due at times independent of answers. For a rate that changes over
-// the run, it takes the times of a process of rate 1 and maps them through the inverse of
-// the rate's integral.
+// openLoop makes requests due at times that do not depend on the responses. To vary the rate during a run, it
+// generates the arrival times of a process with rate 1, and maps them through the inverse of the rate's integral.
 type openLoop struct {
 	mu   sync.Mutex
 	n    int64
-	work float64 // expected requests up to the last arrival
+	work float64 // The expected number of requests up to the last arrival.
 	gap  func() float64
 	when func(work float64) time.Duration
 	ends time.Duration
 }
 
-// newOpenLoop returns the schedule of a run: rate requests a second, times the profile.
+// newOpenLoop returns an open-loop schedule of rate requests per second. If p is not nil, it scales the rate over
+// time.
 func newOpenLoop(r *rand.Rand, a Arrivals, rate float64, ends time.Duration, p profile) *openLoop {
 	s := &openLoop{ends: ends, gap: func() float64 { return 1 }}
 	if a == Poisson {
@@ -72,14 +74,14 @@ func (s *openLoop) next(time.Duration) (arrival, bool) {
 	return arrival{s.n - 1, due}, true
 }
 
-// integralSteps is the resolution of a changing rate.
+// integralSteps is the number of time steps over which a varying rate is integrated.
 const integralSteps = 10_000
 
-// integral is the number of requests up to a time, as a piecewise linear function.
+// rateIntegral gives the cumulative number of requests up to each time, as a piecewise linear function.
 type integral struct {
 	step time.Duration
-	sums []float64 // by step
-	at   int       // the last step used; arrivals only move forward
+	sums []float64 // The cumulative number of requests at the start of each step.
+	at   int       // The last step used. Arrivals only move forward in time.
 }
 
 func newIntegral(rate float64, ends time.Duration, p profile) *integral {
@@ -91,7 +93,8 @@ func newIntegral(rate float64, ends time.Duration, p profile) *integral {
 	return i
 }
 
-// when returns the time of the given number of requests.
+// timeOf returns the time at which the cumulative number of requests reaches the given value. It returns the
+// maximum duration if that does not happen during the run.
 func (i *integral) when(work float64) time.Duration {
 	for i.at < integralSteps && i.sums[i.at+1] < work {
 		i.at++
@@ -103,7 +106,7 @@ func (i *integral) when(work float64) time.Duration {
 	return time.Duration((float64(i.at) + part) * float64(i.step))
 }
 
-// expected is how many requests an open loop makes in a run.
+// expectedRequests returns the number of requests that an open loop is expected to send in a run.
 func expected(rate float64, ends time.Duration, p profile) float64 {
 	if p == nil {
 		return rate * ends.Seconds()

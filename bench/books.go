@@ -6,32 +6,32 @@ import (
 	"time"
 )
 
-// books has what the driver knows of each SKU from the answers alone, to compare
-// it with the cluster at the end. It is safe for concurrent use.
+// stockAccounts tracks the units of each SKU from the responses alone, so that the run can compare them with the
+// cluster's stock at the end. It is safe for concurrent use.
 type books struct {
 	skus []account
 
-	repeats    atomic.Int64 // repeated reservations that were answered
-	duplicates atomic.Int64 // of these, those answered with another reservation
-	endsBy     atomic.Int64 // latest expiry of a hold that was left to expire, in Unix nanoseconds
+	repeats    atomic.Int64 // The number of deliberate retries that were accepted.
+	duplicates atomic.Int64 // The number of those retries that returned a different reservation.
+	endsBy     atomic.Int64 // The latest expiry of an abandoned reservation, in Unix nanoseconds.
 }
 
-// account is the balance of one SKU, in units.
+// skuAccount counts the units of one SKU by the responses that the driver received.
 type account struct {
 	accepted  atomic.Int64
 	confirmed atomic.Int64
-	released  atomic.Int64 // canceled, or left to expire
-	unsure    atomic.Int64 // reservations whose outcome is unknown
-	unsureOff atomic.Int64 // cancellations and confirmations whose outcome is unknown
+	released  atomic.Int64 // Units that were canceled or left to expire.
+	unsure    atomic.Int64 // Units of reserve requests with an unknown outcome.
+	unsureOff atomic.Int64 // Units of cancels and confirms with an unknown outcome.
 
 	mu      sync.Mutex
-	added   time.Time // latest time at which units may have come back
-	refused time.Time // when the last request refused for lack of units was sent
+	added   time.Time // The latest time at which units may have become available.
+	refused time.Time // When the last request that was rejected as sold out was sent.
 }
 
 func newBooks(skus int) *books { return &books{skus: make([]account, skus)} }
 
-// reserved records the outcome of a request for one unit of each SKU.
+// recordReserve records the outcome of a request for one unit of each of the SKUs.
 func (b *books) reserved(skus []int, o Outcome, sent time.Time) {
 	for _, s := range skus {
 		a := &b.skus[s]
@@ -41,7 +41,7 @@ func (b *books) reserved(skus []int, o Outcome, sent time.Time) {
 		case Unknown:
 			a.unsure.Add(1)
 		case SoldOut:
-			if len(skus) == 1 { // otherwise the missing SKU is unknown
+			if len(skus) == 1 { // For a cart, the driver does not know which SKU is sold out.
 				a.wasRefused(sent)
 			}
 		}
@@ -56,7 +56,7 @@ func (a *account) wasRefused(sent time.Time) {
 	}
 }
 
-// cameBack records that units may have come back until a time.
+// recordUnitsAdded records that units may have become available at or before the given time.
 func (a *account) cameBack(at time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -65,15 +65,16 @@ func (a *account) cameBack(at time.Time) {
 	}
 }
 
-// refusedSince reports whether a request was refused that was sent after the last
-// units came back.
+// rejectedAfterUnitsAdded reports whether a request was rejected as sold out although it was sent after the last
+// units became available.
 func (a *account) refusedSince() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.refused.After(a.added)
 }
 
-// released records units that will be back by a time.
+// recordAbandoned records a reservation that is left to expire, and whose units will be available by the given
+// time.
 func (b *books) released(skus []int, by time.Time) {
 	for _, s := range skus {
 		b.skus[s].released.Add(1)
@@ -87,7 +88,7 @@ func (b *books) released(skus []int, by time.Time) {
 	}
 }
 
-// followed records the outcome of a confirmation or cancellation.
+// recordFollowUp records the outcome of a confirm or cancel request.
 func (b *books) followed(f followUp, o Outcome) {
 	for _, s := range f.skus {
 		a := &b.skus[s]
@@ -104,14 +105,14 @@ func (b *books) followed(f followUp, o Outcome) {
 	}
 }
 
-// restocked records that a SKU was restocked.
+// recordRestock records that all SKUs were restocked.
 func (b *books) restocked(at time.Time) {
 	for s := range b.skus {
 		b.skus[s].cameBack(at)
 	}
 }
 
-// repeated records the outcome of a repeated request.
+// recordRetry records the outcome of a deliberate retry, and whether it returned a different reservation.
 func (b *books) repeated(o Outcome, another bool) {
 	if o != Accepted {
 		return

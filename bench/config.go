@@ -9,71 +9,82 @@ import (
 	"time"
 )
 
-// Limits of a run.
+// These constants limit the settings of a run.
 const (
 	MaxConnections = 16_384
 	MaxDuration    = 24 * time.Hour
-	MaxRate        = 10_000_000 // requests a second
-	MaxBatch       = 1_000      // what the API takes
+	MaxRate        = 10_000_000 // requests per second
+	MaxBatch       = 1_000      // the API's limit on the reservations in a batch
 )
 
 // Arrivals is how the requests of a run are distributed in time.
 type Arrivals string
 
 const (
-	// Poisson makes requests at random and independently, like many buyers.
+	// Poisson sends requests at random, independent times, as many buyers would.
 	Poisson Arrivals = "poisson"
 	// Constant makes requests at regular intervals.
 	Constant Arrivals = "constant"
-	// Closed makes each connection send its next request when the last is
-	// answered.
+	// ClosedLoop makes each connection send its next request as soon as it has received the previous response.
 	Closed Arrivals = "closed"
 )
 
-// Config configures a run. Run copies it.
+// Config configures a run. Run copies it. If Stock, SKUs, Cart or Batch is 0, the workload's default applies.
 type Config struct {
 	Target
 	Workload string
 	Pace
 
-	Stock  int64   // units of each SKU; 0: the workload's default
-	SKUs   int     // 0: the workload's default
-	Cart   int     // SKUs of a reservation; 0: the workload's default
-	Batch  int     // reservations per request; 0: the workload's default; 1: no batches
-	Keyed  bool    // every request has an idempotency key
-	Client bool    // use the Go client, which makes batches itself
-	Repeat float64 // share of reservations sent twice with the same key, 0 to 1
-	Seed   uint64  // seed of all random choices; 0: a random one
+	Stock  int64   // The initial units of each SKU.
+	SKUs   int     // The number of SKUs.
+	Cart   int     // The number of SKUs in each reservation.
+	Batch  int     // The number of reservations per request. 1 disables batching.
+	Keyed  bool    // Whether every request has an idempotency key.
+	Client bool    // Whether to use the Go client, which batches requests itself.
+	Repeat float64 // The fraction of reservations sent twice with the same key.
+	Seed   uint64  // The seed of all random choices. If it is 0, Run chooses one.
 }
 
 // Target is the cluster that is measured.
 type Target struct {
-	Nodes []string    // addresses of data ports, HOST:PORT, for the connections; none: all nodes of the cluster
-	Ops   string      // URL of an ops port, to create the SKUs and to audit them at the end
-	TLS   *tls.Config // for https in Ops, which the data ports have too then; may be nil
-	Token string      // bearer token for all of this; "": none
+	// Nodes lists the data ports to connect to, as HOST:PORT. If it is empty, the run uses all live nodes.
+	Nodes []string
+	// AdminURL is the URL of an admin port, through which the run creates its SKUs and reconciles their stock.
+	Ops   string
+	TLS   *tls.Config // TLS configures all connections if AdminURL uses https. It may be nil.
+	Token string      // Token is the API token for all requests. It may be empty.
 
 	fallback []string // Addresses of the cluster's fallback nodes, which Run moves here from Nodes.
 }
 
-// Pace says when requests are sent, and how long that goes on.
+// LoadConfig specifies when requests are sent, and for how long.
 type Pace struct {
-	Arrivals    Arrivals
-	Rate        float64       // requests a second in an open loop; the peak if the workload's rate changes
-	Connections int           // also the most requests in flight
-	Duration    time.Duration // measured time
-	Warmup      time.Duration // time before that
-	Timeout     time.Duration // of a request, from when it is due
-	Patience    time.Duration // how long a request may wait for a connection; 0: until its deadline
+	Arrivals Arrivals
+	// Rate is the number of reservations per second in an open loop. If the workload varies the rate, it is the
+	// peak.
+	Rate        float64
+	Connections int           // This also limits the reserve requests in flight.
+	Duration    time.Duration // The length of the measured phase.
+	Warmup      time.Duration // The length of the unmeasured phase before it.
+	Timeout     time.Duration // The timeout of a request, counted from when it is due.
+	// MaxConnectionWait is how long a request may wait for an idle connection. If it is 0, Timeout applies.
+	Patience time.Duration
 }
 
-// Default is the configuration for a cluster on this machine.
+// DefaultConfig returns the configuration for a cluster on the local machine.
 func Default() Config {
 	return Config{
 		Target:   Target{Ops: "http://127.0.0.1:8401"},
 		Workload: "hot",
-		Pace:     Pace{Arrivals: Closed, Connections: 64, Duration: 10 * time.Second, Warmup: 2 * time.Second, Timeout: 2 * time.Second},
-		Keyed:    true, Repeat: 0.01,
+		Pace: Pace{
+			Arrivals:    Closed,
+			Connections: 64,
+			Duration:    10 * time.Second,
+			Warmup:      2 * time.Second,
+			Timeout:     2 * time.Second,
+		},
+		Keyed:  true,
+		Repeat: 0.01,
 	}
 }
 
@@ -110,7 +121,7 @@ func (c *Config) Validate() error {
 	return c.validateSizes(w)
 }
 
-// scheme begins the URLs of data ports.
+// urlScheme returns "http://" or "https://". The data ports use the same scheme as the admin port.
 func (c *Config) scheme() string {
 	scheme, _, _ := strings.Cut(c.Ops, "//")
 	return scheme + "//"

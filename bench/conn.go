@@ -13,25 +13,24 @@ import (
 	"stockade/router/api"
 )
 
-// conn is one connection of the driver, to one node at a time. Only one goroutine uses it.
-// The HTTP client is fasthttp because it takes less processor time than net/http, which the
-// driver shares with the measured cluster.
+// conn is one connection of the driver, to one node at a time. Only one goroutine uses it. It uses fasthttp, which
+// needs less CPU time than net/http, because the driver may share its cores with the measured cluster.
 type conn struct {
-	clients []*fasthttp.HostClient // one per node, each with one connection
-	at      int                    // index of the current node
-	token   string                 // "": none
-	wait    []byte                 // value of the last request's timeout header
+	clients []*fasthttp.HostClient // One client per node, each with one connection.
+	at      int                    // The index of the current node in clients.
+	token   string                 // The API token, which may be empty.
+	wait    []byte                 // The value of the last request's timeout header.
 	body    []byte
-	items   []Outcome // of the last reply
+	items   []Outcome // The outcomes in the last response.
 
 	preferred int // The first clients belong to preferred nodes, and the rest to fallback nodes.
 	failures  int // The number of consecutive requests without a response.
 }
 
 const (
-	// answerSlack is how much longer than the server the driver waits.
+	// responseGracePeriod is how long the driver keeps waiting for a response after the server's deadline.
 	answerSlack = 500 * time.Millisecond
-	// maxAnswer fits the answer to a full batch.
+	// maxResponseBytes is large enough for the response to a full batch.
 	maxAnswer = 4 << 20
 )
 
@@ -39,7 +38,13 @@ func newConn(cfg *Config, worker int) *conn {
 	c := &conn{at: worker % len(cfg.Nodes), token: cfg.Token, preferred: len(cfg.Nodes)}
 	for _, addr := range slices.Concat(cfg.Nodes, cfg.fallback) {
 		c.clients = append(c.clients, &fasthttp.HostClient{
-			Addr: addr, IsTLS: cfg.scheme() == "https://", TLSConfig: cfg.TLS, DialDualStack: true, MaxConns: 1, MaxResponseBodySize: maxAnswer, NoDefaultUserAgentHeader: true,
+			Addr:                     addr,
+			IsTLS:                    cfg.scheme() == "https://",
+			TLSConfig:                cfg.TLS,
+			DialDualStack:            true,
+			MaxConns:                 1,
+			MaxResponseBodySize:      maxAnswer,
+			NoDefaultUserAgentHeader: true,
 			// The driver must see every attempt.
 			MaxIdemponentCallAttempts: 1,
 			RetryIfErr:                func(*fasthttp.Request, int, error) (bool, bool) { return false, false },
@@ -66,14 +71,14 @@ func (c *conn) close() {
 	}
 }
 
-// reply is the answer to one request.
+// response is the parsed response to one request.
 type reply struct {
-	items    []Outcome // one per reservation; valid until the next request
-	id       string    // of the reservation, after a single request
+	items    []Outcome // One per reservation. Valid until the next request.
+	id       string    // The reservation's ID, if the request was not a batch.
 	replayed bool
 }
 
-// all returns a reply in which n items have the same outcome.
+// uniformResponse returns a response in which all n items have the same outcome.
 func (c *conn) all(n int, o Outcome) reply {
 	c.items = c.items[:0]
 	for range n {
@@ -82,7 +87,7 @@ func (c *conn) all(n int, o Outcome) reply {
 	return reply{items: c.items}
 }
 
-// post sends c.body with the remaining time, and reads the outcomes of n reservations.
+// post sends c.body with the given timeout, and returns the outcomes of the n reservations in the request.
 func (c *conn) post(path, key string, n int, left time.Duration) (r reply) {
 	req, res := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)
@@ -123,10 +128,11 @@ func (c *conn) post(path, key string, n int, left time.Duration) (r reply) {
 
 const pathReservations = "/v1/reservations"
 
-// insufficient identifies the refusal that counts as sold out.
+// insufficientStockCode identifies the rejection that counts as sold out.
 var insufficient = []byte(`"code":"insufficient-stock"`)
 
-// refine distinguishes "sold out" from other refusals.
+// detectSoldOut returns SoldOut for a rejection because of insufficient stock. It returns any other outcome
+// unchanged.
 func refine(o Outcome, document []byte) Outcome {
 	if o == Rejected && bytes.Contains(document, insufficient) {
 		return SoldOut
@@ -147,13 +153,13 @@ func outcomeOf(status int) Outcome {
 	}
 }
 
-// itemBegins starts each item in the answer to a batch. It can't occur within an item: a
-// problem starts with its type, a reservation with its ID.
+// batchItemPrefix starts each item in the response to a batch. It cannot occur inside an item, because a problem
+// starts with its type, and a reservation starts with its ID.
 var itemBegins = []byte(`{"status":`)
 
-// readItems reads the outcomes of a batch without decoding it, because that would cost the
-// driver more than the batch costs the cluster. If there is not one outcome per item, all
-// are unknown.
+// parseBatchOutcomes extracts the outcomes from a batch response without decoding the JSON, because decoding would
+// cost the driver more than the batch costs the cluster. If the body does not have exactly n outcomes, all outcomes
+// are Unknown.
 func (c *conn) readItems(body []byte, n int) reply {
 	c.items = c.items[:0]
 	_, rest, more := bytes.Cut(body, itemBegins)
@@ -172,12 +178,12 @@ func (c *conn) readItems(body []byte, n int) reply {
 	return reply{items: c.items}
 }
 
-// writeReserve writes the body for one reservation.
+// encodeReserve sets c.body to a request for one reservation.
 func (c *conn) writeReserve(lines []api.Line, ttl time.Duration) {
 	c.body = appendReserve(c.body[:0], "", lines, ttl)
 }
 
-// writeBatch writes the body for n reservations with keys.
+// encodeBatch sets c.body to a request for n reservations. It calls item for the key and the lines of each.
 func (c *conn) writeBatch(n int, item func(i int) (key string, lines []api.Line), ttl time.Duration) {
 	c.body = append(c.body[:0], `{"reservations":[`...)
 	for i := range n {
@@ -190,12 +196,13 @@ func (c *conn) writeBatch(n int, item func(i int) (key string, lines []api.Line)
 	c.body = append(c.body, `]}`...)
 }
 
-// appendReserve appends an api.ReserveBatchItem. The driver's SKUs and keys need no
-// escapes.
+// appendReserve appends the JSON of an api.ReserveBatchItem. The driver's SKUs and keys need no escaping.
 func appendReserve(b []byte, key string, lines []api.Line, ttl time.Duration) []byte {
 	b = append(b, '{')
 	if key != "" {
-		b = append(append(append(b, `"idempotency_key":"`...), key...), `",`...)
+		b = append(b, `"idempotency_key":"`...)
+		b = append(b, key...)
+		b = append(b, `",`...)
 	}
 	if len(lines) == 1 {
 		b = appendLine(b, &lines[0])
@@ -205,7 +212,9 @@ func appendReserve(b []byte, key string, lines []api.Line, ttl time.Duration) []
 			if i > 0 {
 				b = append(b, ',')
 			}
-			b = append(appendLine(append(b, '{'), &lines[i]), '}')
+			b = append(b, '{')
+			b = appendLine(b, &lines[i])
+			b = append(b, '}')
 		}
 		b = append(b, ']')
 	}
@@ -213,6 +222,8 @@ func appendReserve(b []byte, key string, lines []api.Line, ttl time.Duration) []
 }
 
 func appendLine(b []byte, l *api.Line) []byte {
-	b = append(append(append(b, `"sku":"`...), l.SKU...), `","quantity":`...)
+	b = append(b, `"sku":"`...)
+	b = append(b, l.SKU...)
+	b = append(b, `","quantity":`...)
 	return strconv.AppendInt(b, l.Quantity, 10)
 }

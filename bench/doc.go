@@ -1,13 +1,12 @@
-// Package bench measures a cluster under load: requests per second, latencies, and whether
-// the units add up afterwards.
+// Package bench measures the throughput and latency of a cluster under load, and verifies afterward that the
+// cluster's stock matches the responses.
 //
-// Latency is measured from when a request was due, not from when it was sent. So a cluster
-// that stalls for a second is charged for every request due in that second; the opposite is
-// called coordinated omission (Gil Tene). In an open loop requests are due at fixed times,
-// whatever happens to earlier ones. In a closed loop each connection's next request is due
-// when its last one is answered.
+// Latency is measured from the time when a request was due, not from the time when it was sent. A stall of one
+// second therefore counts against every request that was due in that second. This avoids the error that Gil Tene
+// calls coordinated omission. In an open loop, requests are due at fixed times, whatever happens to earlier
+// requests. In a closed loop, a connection's next request is due when its previous response arrives.
 //
-// Read config.go (what a run is), workload.go (the requests), arrivals.go (their times),
-// driver.go (the clients), recorder.go and result.go (the results), and proof.go (whether
-// the units add up). Package report writes results and checks them against objectives.
+// Read the files in this order: config.go (the settings of a run), workload.go (which requests are sent),
+// arrivals.go (when they are sent), driver.go (the load generator), recorder.go and result.go (the results), and
+// proof.go (the stock verification). Package report formats results and checks them against objectives.
 package bench

@@ -13,27 +13,26 @@ import (
 	"stockade/router/client"
 )
 
-// driver makes the requests of one phase of a run: the warm-up or the
-// measurement.
+// driver generates the load for one phase of a run, which is either the warm-up or the measurement.
 type driver struct {
 	cfg      *Config
 	workload *Workload
-	prefix   string     // of the idempotency keys
-	units    []api.Line // one of each SKU
+	prefix   string     // The prefix of the idempotency keys.
+	units    []api.Line // A line with one unit for each SKU.
 	batch    int
 	schedule schedule
 	rec      *recorder
 	books    *books
-	client   *client.Client // nil: requests are sent directly
+	client   *client.Client // If it is nil, the workers send raw HTTP requests.
 	seed     uint64
 
 	began   time.Time
 	stopped atomic.Bool
 	later   chan followUp
-	pending sync.WaitGroup // follow-ups not done yet
+	pending sync.WaitGroup // Counts the follow-ups that have not completed.
 }
 
-// followUp is a later operation of a buyer on a reservation.
+// followUp is a scheduled confirm or cancel request for a reservation.
 type followUp struct {
 	id   string
 	fate Fate
@@ -41,10 +40,11 @@ type followUp struct {
 	due  time.Time
 }
 
-// laterRoom is the size of the queue of due follow-ups; more wait in goroutines.
+// followUpQueueSize is the capacity of the queue of due follow-ups. Further follow-ups wait in their timers'
+// goroutines.
 const laterRoom = 1024
 
-// run makes requests until the schedule or ctx ends, and waits for the answers.
+// run sends requests until the schedule or ctx ends, and then waits for all responses and follow-ups.
 func (d *driver) run(ctx context.Context) {
 	stop := context.AfterFunc(ctx, func() { d.stopped.Store(true) })
 	defer stop()
@@ -62,14 +62,14 @@ func (d *driver) run(ctx context.Context) {
 	followers.Wait()
 }
 
-// worker sends one request after the other on its own connection.
+// worker sends requests sequentially on its own connection.
 type worker struct {
 	*driver
 	no   int
 	rand *rand.Rand
 	menu menu
 	conn *conn
-	one  [][]int // SKUs of each reservation in the current request
+	one  [][]int // The SKUs of each reservation in the current batch.
 }
 
 func (d *driver) newWorker(no int) *worker {
@@ -96,7 +96,7 @@ func (w *worker) run() {
 		}
 		w.rec.sent.Add(int64(w.batch))
 		switch waited := time.Since(w.began) - a.due; {
-		case waited > w.cfg.Patience: // the buyer has given up
+		case waited > w.cfg.Patience: // The simulated buyer has given up.
 			w.rec.record(w.no, reserving, GaveUp, waited, int64(w.batch))
 		case w.batch > 1:
 			w.many(a)
@@ -106,7 +106,7 @@ func (w *worker) run() {
 	}
 }
 
-// await waits until an arrival is due; false if the run was stopped before.
+// waitUntilDue waits until an arrival is due. It returns false if the run is stopped during the wait.
 func (w *worker) await(a arrival) bool {
 	early := a.due - time.Since(w.began)
 	if early <= 0 {
@@ -122,10 +122,10 @@ func (w *worker) await(a arrival) bool {
 	return !w.stopped.Load()
 }
 
-// stopEvery is how soon a waiting worker notices that the run was stopped.
+// stopPollInterval is how often a waiting worker checks whether the run was stopped.
 const stopEvery = 100 * time.Millisecond
 
-// single makes one reservation.
+// sendSingle sends a request for one reservation, records the outcome, and schedules any follow-up.
 func (w *worker) single(a arrival) {
 	picked := w.workload.lines(w.rand, &w.menu)
 	fate, think := w.workload.fate(w.rand)
@@ -153,13 +153,12 @@ func (w *worker) single(a arrival) {
 	}
 }
 
-// left is the remaining time of a request: its deadline counts from when it was
-// due.
+// remainingTimeout returns the time until a request's deadline, which counts from when the request was due.
 func (w *worker) left(a arrival) time.Duration {
 	return w.cfg.Timeout - max(0, time.Since(w.began)-a.due)
 }
 
-// reserve sends a request for one reservation, or uses the client.
+// reserve requests one reservation, either with a raw HTTP request or through the Go client.
 func (w *worker) reserve(key string, picked []int, ttl, left time.Duration) reply {
 	lines := w.linesOf(picked)
 	if w.client != nil {
@@ -177,7 +176,7 @@ func (w *worker) linesOf(picked []int) []api.Line {
 	return lines
 }
 
-// call makes a reservation with the Go client.
+// reserveWithClient requests one reservation through the Go client.
 func (w *worker) call(key string, lines []api.Line, ttl, left time.Duration) reply {
 	ctx, cancel := context.WithTimeout(context.Background(), left)
 	defer cancel()
@@ -204,8 +203,8 @@ func (w *worker) call(key string, lines []api.Line, ttl, left time.Duration) rep
 	}
 }
 
-// repeat sends a reservation again. A different reservation in the answer is a
-// duplicate.
+// retryAccepted sends an accepted reserve request again with the same key. If the response has a different
+// reservation ID, the cluster has created a duplicate.
 func (w *worker) repeat(key string, picked []int, ttl time.Duration, id string) {
 	sent := time.Now()
 	r := w.reserve(key, picked, ttl, w.cfg.Timeout)
@@ -213,7 +212,7 @@ func (w *worker) repeat(key string, picked []int, ttl time.Duration, id string) 
 	w.books.repeated(r.items[0], r.id != id)
 }
 
-// many sends a batch.
+// sendBatch sends a batch of reservations and records their outcomes.
 func (w *worker) many(a arrival) {
 	w.one = w.one[:0]
 	for range w.batch {
@@ -233,7 +232,8 @@ func (w *worker) many(a arrival) {
 	}
 }
 
-// key is the idempotency key of a reservation.
+// idempotencyKey returns the key of an item in request n. The item is -1 if the request is not a batch. The key is
+// empty if the run uses no keys.
 func (w *worker) key(n int64, item int) string {
 	if !w.cfg.Keyed {
 		return ""
@@ -246,13 +246,13 @@ func (w *worker) key(n int64, item int) string {
 	return string(b)
 }
 
-// think schedules a follow-up.
+// scheduleFollowUp queues a follow-up when it becomes due.
 func (w *worker) think(f followUp) {
 	w.pending.Add(1)
 	time.AfterFunc(time.Until(f.due), func() { w.later <- f })
 }
 
-// follow does follow-ups when they are due.
+// runFollowUps sends queued follow-ups until the queue is closed.
 func (w *worker) follow() {
 	defer w.conn.close()
 	for f := range w.later {

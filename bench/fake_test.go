@@ -15,19 +15,19 @@ import (
 	"stockade/router/api"
 )
 
-// fakeCluster serves both ports of a cluster with one bucket per SKU. It can
-// have each fault that a proof must detect.
+// fakeCluster serves the data and admin APIs of a cluster, with one bucket per SKU. It can simulate each fault that
+// the stock verification must detect.
 type fakeCluster struct {
 	*httptest.Server
-	fault string // oversell, forget, duplicate, strand, unbalanced, replay
+	fault string // "oversell", "forget", "duplicate", "strand", "unbalanced" or ""
 
 	mu    sync.Mutex
 	skus  map[string]*api.Audit
 	keys  map[string]*api.Reservation
 	byID  map[string]*api.Reservation
 	calls int
-	least time.Duration // least timeout in a request; 0: none yet
-	stall chan struct{} // no request is answered until it is closed; nil: no stall
+	least time.Duration // The shortest timeout of any request so far, or 0.
+	stall chan struct{} // If set, single reserve requests block until it is closed.
 }
 
 func newFakeCluster(t *testing.T, fault string) *fakeCluster {
@@ -55,7 +55,8 @@ func newFakeCluster(t *testing.T, fault string) *fakeCluster {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			sku := f.skus[r.PathValue("sku")]
-			sku.OnHand, sku.Available = sku.OnHand+q.Quantity, sku.Available+q.Quantity
+			sku.OnHand += q.Quantity
+			sku.Available += q.Quantity
 			write(w, http.StatusOK, struct{}{})
 		}
 	})
@@ -112,7 +113,7 @@ func (f *fakeCluster) sell(mux *http.ServeMux) {
 	})
 }
 
-// note records the timeout of a request.
+// recordTimeout updates minTimeout from the timeout header of a request.
 func (f *fakeCluster) note(timeout string) {
 	ms, err := strconv.Atoi(timeout)
 	f.mu.Lock()
@@ -137,7 +138,7 @@ func (f *fakeCluster) wait() {
 	}
 }
 
-// reserve makes a reservation, with the fault if there is one.
+// reserve creates a reservation, and simulates the configured fault.
 func (f *fakeCluster) reserve(key string, q *api.ReserveRequest) api.BatchResult {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -178,12 +179,18 @@ func (f *fakeCluster) reserve(key string, q *api.ReserveRequest) api.BatchResult
 
 func write(w http.ResponseWriter, status int, document any) {
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(document) // the client may have left
+	_ = json.NewEncoder(w).Encode(document) // The client may have disconnected.
 }
 
-// config is the configuration of a short run against the fake.
+// config returns the configuration of a short run against the fake cluster.
 func (f *fakeCluster) config(workload string) Config {
 	c := Default()
-	c.Ops, c.Workload, c.Connections, c.Warmup, c.Duration, c.Repeat, c.Seed = f.URL, workload, 4, 0, 300*time.Millisecond, 0.2, 7
+	c.Ops = f.URL
+	c.Workload = workload
+	c.Connections = 4
+	c.Warmup = 0
+	c.Duration = 300 * time.Millisecond
+	c.Repeat = 0.2
+	c.Seed = 7
 	return c
 }

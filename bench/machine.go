@@ -8,7 +8,7 @@ import (
 	"github.com/shirou/gopsutil/v4/mem"
 )
 
-// Machine describes where the driver ran.
+// Machine describes the machine that generated the load.
 type Machine struct {
 	OS       string `json:"os"`
 	Kernel   string `json:"kernel,omitempty"`
@@ -16,7 +16,7 @@ type Machine struct {
 	CPUs     int    `json:"cpus"`
 	MemoryMB int64  `json:"memory_mb,omitempty"`
 	Go       string `json:"go"`
-	Driver   string `json:"driver"` // version of this program
+	Driver   string `json:"driver"` // The version of the load generator.
 }
 
 // Cluster describes the measured cluster.
@@ -27,7 +27,7 @@ type Cluster struct {
 	Version string `json:"version"`
 }
 
-// thisMachine describes this machine as far as it can be found out.
+// describeMachine describes the local machine. It leaves out any details that it cannot determine.
 func thisMachine(version string) Machine {
 	m := Machine{OS: runtime.GOOS + "/" + runtime.GOARCH, CPUs: runtime.NumCPU(), Go: runtime.Version(), Driver: version}
 	m.Kernel, _ = host.KernelVersion()

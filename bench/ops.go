@@ -16,24 +16,24 @@ import (
 	"stockade/router/api"
 )
 
-// opsPort is a client of the cluster's administration API, for the preparation
-// and the proof.
+// adminClient is a client of the cluster's admin port. It creates the SKUs of a run and reconciles their stock.
 type opsPort struct {
 	base  string
-	token string // "": none
+	token string // The API token, which may be empty.
 	http  *http.Client
 }
 
 const (
 	opsTimeout  = 30 * time.Second
 	opsParallel = 16       // concurrent requests, for runs with many SKUs
-	maxDocument = 16 << 20 // of an answer
-	maxImport   = 1000     // SKUs in a request
-	// skuTime is what each of many SKUs may add to the audits at the end.
+	maxDocument = 16 << 20 // the limit on the size of a response body
+	maxImport   = 1000     // SKUs per import request
+	// finalTimeoutPerSKU is how much each SKU adds to finalTimeout.
 	skuTime = 10 * time.Millisecond
 )
 
-// patience limits what is asked for each SKU at the end of a run, even after an interruption.
+// finalTimeout returns the time limit for a pass over all SKUs at the end of a run. Such a pass also runs after an
+// interruption.
 func patience(skus int) time.Duration { return opsTimeout + time.Duration(skus)*skuTime }
 
 func newOpsPort(c *Config) *opsPort {
@@ -43,12 +43,13 @@ func newOpsPort(c *Config) *opsPort {
 
 func (o *opsPort) close() { o.http.CloseIdleConnections() }
 
-// cluster returns the state of the cluster.
+// getCluster returns the status of the cluster.
 func (o *opsPort) cluster(ctx context.Context) (c api.Cluster, err error) {
 	return c, o.do(ctx, call{method: http.MethodGet, path: "/v1/cluster", into: &c})
 }
 
-// create creates the SKUs of a run, many in a request: one by one 20,000 take minutes. Their sale ends by itself.
+// createSKUs creates SKUs whose sale ends at the given time. It imports them in bulk, because creating 20,000 SKUs
+// individually takes minutes.
 func (o *opsPort) create(ctx context.Context, skus []string, units int64, ends time.Time) error {
 	for part := range slices.Chunk(skus, maxImport) {
 		rows := table("sku,on_hand,sale_ends_at\n")
@@ -76,12 +77,16 @@ func (o *opsPort) create(ctx context.Context, skus []string, units int64, ends t
 func (o *opsPort) restock(ctx context.Context, skus []string, units int64, key string) error {
 	return each(len(skus), func(i int) error {
 		return o.do(ctx, call{
-			method: http.MethodPost, path: skuPath(skus[i], "/restock"), key: key, body: api.RestockRequest{Quantity: units, Reference: "benchmark"},
+			method: http.MethodPost,
+			path:   skuPath(skus[i], "/restock"),
+			key:    key,
+			body:   api.RestockRequest{Quantity: units, Reference: "benchmark"},
 		})
 	})
 }
 
-// empty takes away what is left of SKUs, which would dwarf all real stock in the cluster's sums. If that fails they stay as they are.
+// removeUnsoldStock removes the available units of the SKUs, which would otherwise dwarf the real stock in the
+// cluster's totals. It ignores errors, which leave the stock in place.
 func (o *opsPort) empty(skus []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience(len(skus)))
 	defer cancel()
@@ -104,8 +109,7 @@ func (o *opsPort) audits(ctx context.Context, skus []string) ([]api.Audit, error
 
 func skuPath(sku, more string) string { return "/v1/skus/" + api.SKUSegment(sku) + more }
 
-// each calls f concurrently for the numbers below n, and returns the first
-// error.
+// forEachParallel calls f concurrently for each number from 0 to n-1, and returns the first error.
 func each(n int, f func(i int) error) error {
 	var mu sync.Mutex
 	var wait sync.WaitGroup
@@ -128,15 +132,15 @@ func each(n int, f func(i int) error) error {
 	return first
 }
 
-// table is a body of comma-separated values.
+// csvBody is a request body in CSV format.
 type table []byte
 
-// call is one request.
+// adminRequest describes one request to the admin port.
 type call struct {
 	method, path string
-	key          string // "": none
-	body         any    // nil: none; a table, or else what becomes JSON
-	into         any    // target of the decoded answer; nil: none
+	key          string // The idempotency key, which may be empty.
+	body         any    // A csvBody, a value to encode as JSON, or nil.
+	into         any    // The value to decode the response into, or nil.
 }
 
 func (o *opsPort) do(ctx context.Context, c call) error {
@@ -150,7 +154,7 @@ func (o *opsPort) do(ctx context.Context, c call) error {
 	return nil
 }
 
-// send returns the body of the answer to a call.
+// send sends a request and returns the response body. It returns an error unless the status is 2xx.
 func (o *opsPort) send(ctx context.Context, c call) ([]byte, error) {
 	rows, isTable := c.body.(table)
 	body := []byte(rows)
@@ -178,7 +182,7 @@ func (o *opsPort) send(ctx context.Context, c call) ([]byte, error) {
 	}
 	res, err := o.http.Do(req)
 	if err != nil {
-		return nil, errors.Unwrap(err) // the caller adds the rest
+		return nil, errors.Unwrap(err) // The caller adds the method and the path.
 	}
 	defer func() { _ = res.Body.Close() }()
 	answer, err := io.ReadAll(io.LimitReader(res.Body, maxDocument))

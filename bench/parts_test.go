@@ -11,13 +11,12 @@ import (
 	"stockade/router/api"
 )
 
-// TestArrivals covers the schedules: the number of requests and their
-// distribution over a run, also with a changing rate.
+// TestArrivals checks the number of requests in each kind of schedule, and their distribution over a run.
 func TestArrivals(t *testing.T) {
 	all := func(s schedule) (due []time.Duration) {
 		for a, ok := s.next(0); ok; a, ok = s.next(0) {
 			if a.n != int64(len(due)) {
-				t.Fatalf("arrival %d is called %d", len(due), a.n)
+				t.Fatalf("arrival %d has the sequence number %d, want its index", len(due), a.n)
 			}
 			due = append(due, a.due)
 		}
@@ -26,7 +25,7 @@ func TestArrivals(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	even := all(newOpenLoop(random, Constant, 1000, 2*time.Second, nil))
 	if len(even) != 1999 || even[0] != time.Millisecond || even[999] != time.Second {
-		t.Errorf("%d even arrivals, the first at %v", len(even), even[0])
+		t.Errorf("got %d constant arrivals starting at %v, want 1999, one every millisecond", len(even), even[0])
 	}
 	poisson := all(newOpenLoop(random, Poisson, 10_000, 10*time.Second, nil))
 	var sum, squares float64
@@ -37,7 +36,7 @@ func TestArrivals(t *testing.T) {
 	n := float64(len(poisson) - 1)
 	mean := sum / n
 	if spread := math.Sqrt(squares/n-mean*mean) / mean; math.Abs(mean*10_000-1) > 0.02 || math.Abs(spread-1) > 0.03 {
-		t.Errorf("%d gaps with a mean of %.6f s and a relative spread of %.3f: that of an exponential is 1", len(poisson), mean, spread)
+		t.Errorf("got %d gaps with a mean of %.6f s and a relative spread of %.3f, want 0.0001 s and 1", len(poisson), mean, spread)
 	}
 	rising := all(newOpenLoop(random, Constant, 12_200, 10*time.Second, opening))
 	part := func(from, to time.Duration) (n int) {
@@ -49,39 +48,39 @@ func TestArrivals(t *testing.T) {
 		return n
 	}
 	if before, after := part(0, time.Second), part(5*time.Second, 6*time.Second); before < 99 || before > 101 || after < 12_190 || after > 12_210 {
-		t.Errorf("%d in a second before, %d after", before, after)
+		t.Errorf("got %d requests per second before the sale opens and %d after, want 100 and 12,200", before, after)
 	}
 	if long := time.Minute; opening(long/5, long) > 0.01 || opening(long/5+time.Second/2, long) < 0.4 || opening(long/5+time.Second, long) != 1 {
 		t.Error("the rate does not rise within a second")
 	}
 	if want := expected(12_200, 10*time.Second, opening); math.Abs(float64(len(rising))-want) > 2 {
-		t.Errorf("%d of %.0f", len(rising), want)
+		t.Errorf("got %d requests with a rising rate, want %.0f", len(rising), want)
 	}
 	c := &closedLoop{ends: time.Second}
 	if a, ok := c.next(time.Millisecond); !ok || a.due != time.Millisecond {
-		t.Error("a closed loop is due when somebody is free")
+		t.Error("a closed loop returned no arrival at the current time, want one")
 	}
 	if _, ok := c.next(time.Second); ok {
-		t.Error("a closed loop goes on after its end")
+		t.Error("a closed loop returned an arrival after its end, want none")
 	}
 }
 
-// TestBodies compares the driver's hand-written JSON with the API's documents.
+// TestRequestEncoding checks that the driver's hand-written JSON decodes into the API's types.
 func TestBodies(t *testing.T) {
 	var c conn
 	cart := []api.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 2}}
 	c.writeBatch(2, func(i int) (string, []api.Line) { return []string{"k-1", ""}[i], cart[:i+1] }, time.Minute)
 	var got api.ReserveBatchRequest
 	if err := json.Unmarshal(c.body, &got); err != nil {
-		t.Fatalf("%s: %v", c.body, err)
+		t.Fatalf("cannot decode the batch %s: %v", c.body, err)
 	}
 	first, second := got.Reservations[0], got.Reservations[1]
 	if first.IdempotencyKey != "k-1" || first.SKU != "a" || first.Quantity != 1 || first.TTLSeconds != 60 || second.IdempotencyKey != "" || !slices.Equal(second.Lines, cart) {
-		t.Errorf("%s", c.body)
+		t.Errorf("got the batch %s, want one line with the key k-1, and then %v without a key", c.body, cart)
 	}
 }
 
-// TestReadItems covers valid and invalid answers to batches.
+// TestParseBatchOutcomes checks the outcomes of valid and invalid batch responses.
 func TestReadItems(t *testing.T) {
 	reserved := api.BatchResult{Status: 201, Reservation: &api.Reservation{ID: "r", Status: "reserved", Reference: `{"status":409`}}
 	answer := func(rs ...api.BatchResult) []byte {
@@ -97,16 +96,16 @@ func TestReadItems(t *testing.T) {
 	var c conn
 	got := c.readItems(answer(reserved, refused(409, "insufficient-stock"), refused(409, "sku-paused"), refused(503, "overloaded"), refused(504, "outcome-unknown")), 5)
 	if want := []Outcome{Accepted, SoldOut, Rejected, NotDone, Unknown}; !slices.Equal(got.items, want) {
-		t.Errorf("%v", got.items)
+		t.Errorf("got the outcomes %v, want %v", got.items, want)
 	}
 	for _, body := range [][]byte{nil, []byte(`{"results":[]}`), answer(reserved), []byte(`{"results":[{"status":`), []byte(`{"status":x}{"status":201`)} {
 		if got := c.readItems(body, 2); !slices.Equal(got.items, []Outcome{Unknown, Unknown}) {
-			t.Errorf("%s: %v", body, got.items)
+			t.Errorf("parsing %s returned %v, want two unknown outcomes", body, got.items)
 		}
 	}
 }
 
-// TestProofAdds has one finding per row.
+// TestProofComparesAccountWithAudit checks each discrepancy that the stock verification can find in one SKU.
 func TestProofAdds(t *testing.T) {
 	now := time.Now()
 	for _, row := range []struct {
@@ -121,7 +120,7 @@ func TestProofAdds(t *testing.T) {
 		{"lost", func(a *account) { a.accepted.Store(5) }, api.Sums{OnHand: 10, Available: 6, Reserved: 4}, Proof{OnHand: 10, Sold: 4, Lost: 1}},
 		{"a lost confirmation", func(a *account) { a.accepted.Store(5); a.confirmed.Store(3) },
 			api.Sums{OnHand: 10, Available: 5, Reserved: 3, Committed: 2}, Proof{OnHand: 10, Sold: 5, Lost: 1}},
-		{"held by nobody", func(a *account) { a.accepted.Store(3) }, api.Sums{OnHand: 10, Available: 6, Reserved: 4}, Proof{OnHand: 10, Sold: 4, Duplicates: 1}},
+		{"reserved without a successful response", func(a *account) { a.accepted.Store(3) }, api.Sums{OnHand: 10, Available: 6, Reserved: 4}, Proof{OnHand: 10, Sold: 4, Duplicates: 1}},
 		{"unknown, done", func(a *account) { a.accepted.Store(3); a.unsure.Store(1) },
 			api.Sums{OnHand: 10, Available: 6, Reserved: 4}, Proof{OnHand: 10, Sold: 4, Unknown: 1}},
 		{"unknown, not done", func(a *account) { a.accepted.Store(3); a.unsure.Store(1) },
@@ -130,7 +129,7 @@ func TestProofAdds(t *testing.T) {
 			api.Sums{OnHand: 10, Available: 8, Reserved: 2}, Proof{OnHand: 10, Sold: 2, Unknown: 1}},
 		{"stranded", func(a *account) { a.accepted.Store(8); a.wasRefused(now) },
 			api.Sums{OnHand: 10, Available: 2, Reserved: 8}, Proof{OnHand: 10, Sold: 8, Stranded: 2}},
-		{"left, but came back after the last refusal", func(a *account) { a.accepted.Store(8); a.wasRefused(now); a.cameBack(now.Add(1)) },
+		{"available, but released after the last rejection", func(a *account) { a.accepted.Store(8); a.wasRefused(now); a.cameBack(now.Add(1)) },
 			api.Sums{OnHand: 10, Available: 2, Reserved: 8}, Proof{OnHand: 10, Sold: 8}},
 	} {
 		var a account
@@ -140,12 +139,12 @@ func TestProofAdds(t *testing.T) {
 		holds := row.want.Over+row.want.Lost+row.want.Duplicates+row.want.Stranded == 0
 		if p.Over != row.want.Over || p.Lost != row.want.Lost || p.Duplicates != row.want.Duplicates || p.Stranded != row.want.Stranded ||
 			p.Sold != row.want.Sold || p.OnHand != row.want.OnHand || p.Unknown != row.want.Unknown || p.Holds() != holds {
-			t.Errorf("%s: %+v", row.name, p)
+			t.Errorf("%s: got the proof %+v, want %+v", row.name, p, row.want)
 		}
 	}
 }
 
-// TestFigures compares percentiles and curves with known latencies.
+// TestLatencyStatistics checks the percentiles and the distribution curve of known latencies.
 func TestFigures(t *testing.T) {
 	r := newRecorder()
 	for i := 1; i <= 1000; i++ {
@@ -157,24 +156,24 @@ func TestFigures(t *testing.T) {
 	l := all[0].Outcomes[0]
 	near := func(got, want float64) bool { return math.Abs(got-want) <= want/500 }
 	if l.Count != 1000 || !near(l.P50, 500) || !near(l.P90, 900) || !near(l.P99, 990) || !near(l.P999, 999) || !near(l.Max, 1000) || !near(l.Min, 1) || !near(l.Mean, 500.5) {
-		t.Errorf("%+v", l)
+		t.Errorf("got the statistics %+v, want those of 1,000 latencies from 1 to 1,000 ms", l)
 	}
 	if !slices.IsSortedFunc(l.Curve, func(a, b Point) int { return int(1e9 * (a.Percentile - b.Percentile)) }) || l.Curve[0].Percentile != 0 || l.Curve[len(l.Curve)-1].Percentile != 100 {
-		t.Errorf("%v", l.Curve)
+		t.Errorf("got the curve %v, want ascending percentiles from 0 to 100", l.Curve)
 	}
 	if o := all[0].Outcomes[1]; o.Outcome != "sold_out" || o.Count != 3 || o.Max > 60_100 || o.Max < 60_000 {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v, want 3 sold-out requests with their latency capped at a minute", o)
 	}
 	if again := r.turn(); again.reserved(Accepted) != 0 {
-		t.Error("a turn gives what an earlier one gave")
+		t.Error("the second drain returned the samples of the first, want none")
 	}
 	w := windowOf(set, time.Second, time.Second)
 	if w.Outcomes["accepted"] != 1000 || w.Outcomes["sold_out"] != 3 || len(w.Outcomes) != 2 || !near(w.P99, 990) {
-		t.Errorf("%+v", w)
+		t.Errorf("got the window %+v, want 1,000 accepted, 3 sold out and a p99 of 990 ms", w)
 	}
 }
 
-// TestDriverSaysWhenItIsTheLimit covers both limits.
+// TestDriverDetectsBottleneck checks the thresholds for CPU usage and for wake-up delay.
 func TestDriverSaysWhenItIsTheLimit(t *testing.T) {
 	for _, row := range []struct {
 		d       Driver
@@ -182,7 +181,7 @@ func TestDriverSaysWhenItIsTheLimit(t *testing.T) {
 	}{{Driver{CPU: 1, CPUs: 2, WakeP99: 0.2}, false}, {Driver{CPU: 1.9, CPUs: 2}, true}, {Driver{CPU: 0.1, CPUs: 2, WakeP99: 6}, true}} {
 		row.d.judge()
 		if (row.d.Limit != "") != row.limited {
-			t.Errorf("%+v", row.d)
+			t.Errorf("got %+v, want a bottleneck: %v", row.d, row.limited)
 		}
 	}
 }

@@ -2,32 +2,31 @@ package bench
 
 import "stockade/router/api"
 
-// Proof reports whether the units add up at the end of a run: the cluster's audits
-// compared with the answers to its clients. Quantities are units of all SKUs
-// together.
+// Proof is the result of the stock verification at the end of a run, which compares the cluster's stock
+// reconciliations with the responses that the driver received. Quantities are units, summed over all SKUs.
 type Proof struct {
-	OnHand int64 `json:"on_hand"` // units to sell
-	Sold   int64 `json:"sold"`    // reserved or confirmed at the end
-	Over   int64 `json:"over"`    // promised beyond the stock
-	Lost   int64 `json:"lost"`    // promised to a client, but missing
-	// Duplicates are units held without a promise to any client, and repeated
-	// requests that got another reservation.
+	OnHand int64 `json:"on_hand"` // Units on hand at the end.
+	Sold   int64 `json:"sold"`    // Units that are reserved or confirmed at the end.
+	Over   int64 `json:"over"`    // Units that were reserved beyond the stock on hand.
+	Lost   int64 `json:"lost"`    // Acknowledged units that the cluster does not have.
+	// Duplicates counts the reserved or confirmed units that no response accounts for, plus the retries that
+	// returned a different reservation.
 	Duplicates int64 `json:"duplicates"`
-	// Stranded are units left of a SKU although a request was refused that was
-	// sent after the last unit came back.
+	// Stranded counts the available units of SKUs that rejected a request as sold out, although the request was
+	// sent after the last units became available.
 	Stranded   int64    `json:"stranded"`
-	Unknown    int64    `json:"unknown"` // units with an unknown outcome
-	Repeats    int64    `json:"repeats"` // requests sent twice as a test
+	Unknown    int64    `json:"unknown"` // Units with an unknown outcome.
+	Repeats    int64    `json:"repeats"` // Accepted retries that tested idempotency.
 	Unbalanced []string `json:"unbalanced,omitempty"`
-	Failed     string   `json:"failed,omitempty"` // why there is no proof
+	Failed     string   `json:"failed,omitempty"` // Why the verification could not run.
 }
 
-// Holds reports whether everything is correct.
+// Holds reports whether the verification ran and found no discrepancy.
 func (p *Proof) Holds() bool {
 	return p.Over == 0 && p.Lost == 0 && p.Duplicates == 0 && p.Stranded == 0 && len(p.Unbalanced) == 0 && p.Failed == ""
 }
 
-// add adds the account and the audit of one SKU.
+// addSKU compares the driver's account of one SKU with its stock reconciliation, and adds the result to p.
 func (p *Proof) add(a *account, audit *api.Audit) {
 	held := audit.Reserved + audit.Committed
 	promised := a.accepted.Load() - a.released.Load()

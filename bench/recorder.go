@@ -12,14 +12,14 @@ import (
 // Outcome is how a request ended.
 type Outcome uint8
 
-// A batch has an outcome per item.
+// These constants are the outcomes of a request. A batch has one outcome per item.
 const (
 	Accepted Outcome = iota // 2xx
 	SoldOut                 // 409: there are not enough units
 	Rejected                // any other 4xx
-	NotDone                 // 429 or 503: nothing was done
-	Unknown                 // 5xx, no answer in time, a broken connection
-	GaveUp                  // not sent: all connections were busy until its deadline
+	NotDone                 // 429 or 503: the request had no effect
+	Unknown                 // any other 5xx, a timeout or a broken connection
+	GaveUp                  // not sent, because no connection became idle in time
 	outcomes
 )
 
@@ -35,18 +35,18 @@ const (
 	reserving operation = iota
 	confirming
 	canceling
-	repeating // the same reservation again, with the same key
+	repeating // a deliberate retry of an accepted reservation, with the same key
 	operations
 )
 
 var operationNames = [operations]string{"reserve", "confirm", "cancel", "repeat"}
 
-// Histograms count microseconds from 1 to a minute, more than every deadline,
-// with three significant digits.
+// Histograms record latencies from one microsecond to one minute, with three significant digits. One minute is
+// longer than any request timeout.
 const (
 	longestLatency  = int64(time.Minute / time.Microsecond)
 	latencyDigits   = 3
-	recorderStripes = 4 // per processor, so that workers rarely contend
+	recorderStripes = 4 // per CPU core, so that workers rarely contend for a lock
 )
 
 func newHistogram() *hdrhistogram.Histogram {
@@ -92,7 +92,7 @@ func (s *histogramSet) reset() {
 	}
 }
 
-// reserved is the number of reservations with an outcome.
+// reserveCount returns the number of reservations that had the given outcome.
 func (s *histogramSet) reserved(o Outcome) int64 {
 	if h := s[reserving][o]; h != nil {
 		return h.TotalCount()
@@ -100,21 +100,22 @@ func (s *histogramSet) reserved(o Outcome) int64 {
 	return 0
 }
 
-// recorder collects latencies from many workers. turn is called once a second.
+// recorder collects latencies from many workers. The window collector drains it once per second.
 type recorder struct {
 	stripes []stripe
-	wake    hdrLock // delay of workers that woke up for a due request
+	wake    hdrLock // How late idle workers woke up for a due request.
 	crowded atomic.Int64
 	sent    atomic.Int64
 }
 
+// recorderStripe holds the samples that some of the workers have recorded since the last drain.
 type stripe struct {
 	mu  sync.Mutex
 	now *histogramSet
 	_   [64]byte // separates the cache lines of stripes
 }
 
-// hdrLock is a histogram with a lock.
+// lockedHistogram is a histogram that is safe for concurrent use.
 type hdrLock struct {
 	mu sync.Mutex
 	h  *hdrhistogram.Histogram
@@ -145,7 +146,7 @@ func (r *recorder) record(worker int, op operation, o Outcome, latency time.Dura
 	s.now.record(op, o, latency, n)
 }
 
-// turn returns what was recorded since the last call.
+// drain removes and returns the samples that were recorded since the last call.
 func (r *recorder) turn() *histogramSet {
 	all := new(histogramSet)
 	for i := range r.stripes {

@@ -15,7 +15,7 @@ const ResultFormat = 1
 type Result struct {
 	Format      int       `json:"format"`
 	Started     time.Time `json:"started"`
-	Seconds     float64   `json:"seconds"`     // measured time
+	Seconds     float64   `json:"seconds"`     // The duration of the measured phase.
 	Interrupted bool      `json:"interrupted"` // the run ended early
 
 	Settings Settings `json:"settings"`
@@ -48,10 +48,10 @@ type Settings struct {
 	Seed        uint64   `json:"seed"`
 }
 
-// Rates are per second over the measured time, which ends with the last answer.
+// Rates contains reservations per second over the measured phase, which ends with the last response.
 type Rates struct {
-	Offered  float64 `json:"offered"`  // reservations due; in a closed loop those sent
-	Answered float64 `json:"answered"` // reservations answered with any outcome
+	Offered  float64 `json:"offered"`  // Reservations that were due.
+	Answered float64 `json:"answered"` // Reservations that were sent and have a known outcome.
 	Accepted float64 `json:"accepted"`
 }
 
@@ -61,7 +61,7 @@ type Operation struct {
 	Outcomes []OutcomeLatency `json:"outcomes"`
 }
 
-// OutcomeLatency has the latencies of requests with one outcome.
+// OutcomeLatency contains the latency statistics of the requests that had one outcome.
 type OutcomeLatency struct {
 	Outcome string  `json:"outcome"`
 	Count   int64   `json:"count"`
@@ -75,40 +75,41 @@ type OutcomeLatency struct {
 	Curve   []Point `json:"curve,omitempty"`
 }
 
-// Point is a point of a distribution: this percentage of requests took at most so long.
+// Point is a point on a latency distribution: Percentile percent of the requests took at most Ms milliseconds.
 type Point struct {
 	Percentile float64 `json:"percentile"`
 	Ms         float64 `json:"ms"`
 }
 
-// Window is one second of a run. Latencies are those of accepted reservations, or 0.
+// Window contains the statistics of one second of a run. The latencies are those of accepted reservations, and are
+// 0 if there were none.
 type Window struct {
-	At       float64          `json:"at_seconds"` // start
+	At       float64          `json:"at_seconds"` // The start of the window.
 	Seconds  float64          `json:"seconds"`
-	Outcomes map[string]int64 `json:"outcomes"` // of reservations
+	Outcomes map[string]int64 `json:"outcomes"` // Reservations by outcome.
 	P50      float64          `json:"p50_ms"`
 	P99      float64          `json:"p99_ms"`
 	P999     float64          `json:"p999_ms"`
 	Max      float64          `json:"max_ms"`
 }
 
-// Driver describes the driver's own load. If Limit is not empty, the driver was the
-// bottleneck, not the cluster.
+// Driver describes the resource usage of the load generator. If Limit is not empty, it explains why the load
+// generator, and not the cluster, was the bottleneck.
 type Driver struct {
-	CPU     float64 `json:"cpu"`         // average number of processors used
-	CPUs    int     `json:"cpus"`        // number of processors
-	WakeP99 float64 `json:"wake_p99_ms"` // delay of idle workers that woke up for a request
-	Crowded float64 `json:"crowded"`     // share of requests due while all connections were busy
+	CPU     float64 `json:"cpu"`         // The average number of CPU cores in use.
+	CPUs    int     `json:"cpus"`        // The number of CPU cores.
+	WakeP99 float64 `json:"wake_p99_ms"` // How late idle workers woke up for a due request.
+	Crowded float64 `json:"crowded"`     // The fraction of requests that found no idle connection.
 	Limit   string  `json:"limit,omitempty"`
 }
 
-// Limits from which the driver is the bottleneck.
+// Above either of these thresholds, the load generator is considered the bottleneck.
 const (
-	wakeLimit = 5.0 // milliseconds
+	wakeLimit = 5.0
 	cpuLimit  = 0.85
 )
 
-// judge sets Limit if the driver was the bottleneck.
+// detectBottleneck sets Limit if the load generator was the bottleneck.
 func (d *Driver) judge() {
 	switch {
 	case d.CPU > cpuLimit*float64(d.CPUs):
@@ -120,7 +121,7 @@ func (d *Driver) judge() {
 
 func ms(micros int64) float64 { return float64(micros) / 1000 }
 
-// latencyOf describes a histogram.
+// summarizeLatency returns the statistics of a histogram, optionally with its distribution curve.
 func latencyOf(o Outcome, h *hdrhistogram.Histogram, curve bool) OutcomeLatency {
 	l := OutcomeLatency{
 		Outcome: o.String(), Count: h.TotalCount(), Mean: math.Round(h.Mean()) / 1000, Min: ms(h.Min()),
@@ -130,7 +131,7 @@ func latencyOf(o Outcome, h *hdrhistogram.Histogram, curve bool) OutcomeLatency 
 	if !curve {
 		return l
 	}
-	// Steps become smaller towards 100, down to a single request.
+	// The steps shrink toward the 100th percentile, until a step is about one request.
 	for rest := 100.0; rest*float64(l.Count) >= 50; rest /= math.Sqrt2 {
 		p := 100 - rest
 		l.Curve = append(l.Curve, Point{p, ms(h.ValueAtPercentile(p))})
@@ -139,7 +140,7 @@ func latencyOf(o Outcome, h *hdrhistogram.Histogram, curve bool) OutcomeLatency 
 	return l
 }
 
-// operationsOf describes all histograms.
+// summarizeOperations returns the latency statistics of each operation that occurred.
 func operationsOf(s *histogramSet) (all []Operation) {
 	for op := range s {
 		var o Operation
@@ -156,7 +157,7 @@ func operationsOf(s *histogramSet) (all []Operation) {
 	return all
 }
 
-// windowOf describes one second.
+// summarizeWindow returns the statistics of one window from the samples that were recorded in it.
 func windowOf(s *histogramSet, at, lasted time.Duration) Window {
 	w := Window{At: at.Seconds(), Seconds: lasted.Seconds(), Outcomes: make(map[string]int64)}
 	for o := range outcomes {

@@ -18,11 +18,12 @@ import (
 )
 
 const (
-	// settleTime is how late holds may expire.
+	// expiryGracePeriod is how long the stock verification waits after the last expiry, because the cluster may
+	// release units late.
 	settleTime = time.Second
 )
 
-// Live is the progress of a run.
+// Progress describes a run that is in progress.
 type Live struct {
 	Phase   string        // "warm-up" or "run"
 	Elapsed time.Duration // since the start of the phase
@@ -30,23 +31,23 @@ type Live struct {
 	Window  Window // the last second
 }
 
-// run is one call of Run.
+// benchmarkRun holds the state of one call of Run.
 type run struct {
 	cfg       Config
 	workload  *Workload
 	ops       *opsPort
 	client    *client.Client
 	live      func(Live)
-	name      string // prefix of its SKUs and keys
+	name      string // The prefix of the run's SKUs and idempotency keys.
 	result    Result
 	skus      []string
 	stock     int64
-	plentiful []string // its SKUs with plenty of units
+	plentiful []string // The SKUs that were created with unlimitedStock.
 	books     *books
 }
 
-// Run measures a cluster under load. It calls live once a second unless that is nil. If ctx
-// ends, the result has the data so far. It returns an error if the run could not start.
+// Run measures a cluster under load. It calls onProgress once per second, unless onProgress is nil. If ctx ends
+// early, Run returns the partial result. It returns an error only if the run could not start.
 func Run(ctx context.Context, cfg Config, version string, live func(Live)) (*Result, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -114,18 +115,27 @@ func (r *run) prepare(ctx context.Context) error {
 		for _, addr := range r.cfg.Nodes {
 			nodes = append(nodes, r.cfg.scheme()+addr)
 		}
-		r.client, err = client.New(client.Config{Nodes: nodes, TLS: r.cfg.TLS, Token: r.cfg.Token, Timeout: r.cfg.Timeout, AttemptTimeout: r.cfg.Timeout, FixedNodes: hasTargets})
+		r.client, err = client.New(client.Config{
+			Nodes:          nodes,
+			TLS:            r.cfg.TLS,
+			Token:          r.cfg.Token,
+			Timeout:        r.cfg.Timeout,
+			AttemptTimeout: r.cfg.Timeout,
+			FixedNodes:     hasTargets,
+		})
 	}
 	return err
 }
 
-// trusted refuses nodes whose certificate is not valid for their address: all their answers would be unknown. One that
-// does not answer may be the point of the run.
+// verifyCertificates returns an error if a node's certificate is not valid for its address, because every request
+// to that node would have an unknown outcome. It accepts unreachable nodes, because a run may be meant to test such
+// a failure.
 func (r *run) trusted(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
 	defer cancel()
 	for _, addr := range r.cfg.Nodes {
-		_, err := (&opsPort{base: r.cfg.scheme() + addr, token: r.cfg.Token, http: r.ops.http}).send(ctx, call{method: http.MethodGet, path: "/v1/nodes"})
+		node := &opsPort{base: r.cfg.scheme() + addr, token: r.cfg.Token, http: r.ops.http}
+		_, err := node.send(ctx, call{method: http.MethodGet, path: "/v1/nodes"})
 		if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 			return fmt.Errorf("cannot verify the certificate of the node at %s "+
 				"(add this address to the certificate, or use --target with an address that the certificate includes): %w", addr, err)
@@ -134,7 +144,7 @@ func (r *run) trusted(ctx context.Context) error {
 	return nil
 }
 
-// settle chooses values that the configuration leaves open.
+// applyDefaults fills in the settings that the configuration omits, and records all settings in the result.
 func (r *run) settle() {
 	c, w := &r.cfg, r.workload
 	c.SKUs = cmp.Or(c.SKUs, w.skus)
@@ -159,10 +169,10 @@ func (r *run) settle() {
 	}
 }
 
-// closedGuess is the rate, per second, for which stock is created in a closed loop.
+// assumedClosedLoopRate is the number of requests per second that the default stock of a closed loop is sized for.
 const closedGuess = 10_000
 
-// names returns the names of the run's SKUs.
+// skuNames returns the names of the SKUs for a phase of the run.
 func (r *run) names(phase string) []string {
 	names := make([]string, r.cfg.SKUs)
 	for i := range names {
@@ -171,10 +181,11 @@ func (r *run) names(phase string) []string {
 	return names
 }
 
-// afterRun is how long after a run the sale of its SKUs ends, which nobody else shall buy. That has room for making many.
+// saleEndMargin is how long after the planned end of a run the sale of its SKUs ends. The sale ends so that no real
+// buyer can reserve them later. The margin leaves time to create many SKUs.
 const afterRun = 10 * time.Minute
 
-// create makes SKUs.
+// createSKUs creates SKUs with the given stock, and remembers those whose stock must be removed after the run.
 func (r *run) create(ctx context.Context, skus []string, units int64) error {
 	if units >= plenty {
 		r.plentiful = append(r.plentiful, skus...)
@@ -182,8 +193,8 @@ func (r *run) create(ctx context.Context, skus []string, units int64) error {
 	return r.ops.create(ctx, skus, units, time.Now().Add(r.cfg.Warmup+r.cfg.Duration+afterRun))
 }
 
-// warmUp runs for a while without recording. It uses the run's own SKUs if they have plenty
-// of units, so that these move to where they are sold.
+// warmUp generates load that is not part of the result. It uses the run's own SKUs if their stock is unlimited, so
+// that units are transferred to the shards that sell them. Otherwise, it creates separate SKUs.
 func (r *run) warmUp(ctx context.Context) error {
 	skus, books := r.skus, r.books
 	if r.stock < plenty {
@@ -215,7 +226,7 @@ func (r *run) newDriver(phase string, skus []string, books *books, length time.D
 	return d
 }
 
-// measure makes the recorded load.
+// measure runs the measured phase and stores its statistics in the result.
 func (r *run) measure(ctx context.Context) {
 	r.result.Started = time.Now().UTC()
 	cpu := platform.ProcessorTime()
@@ -232,8 +243,10 @@ func (r *run) measure(ctx context.Context) {
 	r.result.Operations = operationsOf(&watch.total)
 	r.rates(d, watch)
 	r.result.Driver = Driver{
-		CPU: (platform.ProcessorTime() - cpu).Seconds() / took.Seconds(), CPUs: runtime.NumCPU(),
-		WakeP99: ms(d.rec.wake.h.ValueAtPercentile(99)), Crowded: float64(d.rec.crowded.Load()*int64(d.batch)) / float64(max(1, d.rec.sent.Load())),
+		CPU:     (platform.ProcessorTime() - cpu).Seconds() / took.Seconds(),
+		CPUs:    runtime.NumCPU(),
+		WakeP99: ms(d.rec.wake.h.ValueAtPercentile(99)),
+		Crowded: float64(d.rec.crowded.Load()*int64(d.batch)) / float64(max(1, d.rec.sent.Load())),
 	}
 	r.result.Driver.judge()
 }
@@ -253,8 +266,8 @@ func (r *run) rates(d *driver, w *watch) {
 	}
 }
 
-// restockLater restocks in the middle of the run if the workload says so. The function that
-// it returns waits for that or cancels it.
+// scheduleRestock schedules a restock during the run, if the workload has one. The returned function cancels the
+// restock, or waits for it if it has started.
 func (r *run) restockLater(d *driver) (stop func()) {
 	if r.workload.restock == 0 {
 		return func() {}
@@ -276,7 +289,8 @@ func (r *run) restockLater(d *driver) (stop func()) {
 	}
 }
 
-// prove compares the answers to clients with the cluster's audits.
+// verifyStock compares the responses that the driver received with the cluster's stock reconciliations, and stores
+// the outcome in the result's Proof.
 func (r *run) prove() {
 	ctx, cancel := context.WithTimeout(context.Background(), patience(len(r.skus)))
 	defer cancel()

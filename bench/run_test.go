@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestEveryWorkload runs each workload against a correct cluster: every part of the result
-// must have data, and the proof must hold.
+// TestEveryWorkload runs each workload against a correct cluster. Every part of the result must have data, and the
+// stock verification must pass.
 func TestEveryWorkload(t *testing.T) {
 	for _, w := range Workloads() {
 		t.Run(w.Name, func(t *testing.T) {
@@ -19,7 +19,7 @@ func TestEveryWorkload(t *testing.T) {
 			cfg.Arrivals, cfg.Rate = Constant, 400
 			r := runOnce(t, &cfg)
 			if !r.Proof.Holds() || r.Proof.Sold == 0 || r.Rates.Accepted == 0 || r.Cluster.Nodes != 2 || r.Cluster.Version != "test" {
-				t.Errorf("%+v %+v %+v", r.Proof, r.Rates, r.Cluster)
+				t.Errorf("got %+v, %+v and %+v, want a passing proof, accepted requests and two nodes of version test", r.Proof, r.Rates, r.Cluster)
 			}
 			names := make(map[string]int64)
 			for _, op := range r.Operations {
@@ -28,13 +28,13 @@ func TestEveryWorkload(t *testing.T) {
 				}
 			}
 			if (w.Name == "sellout" || w.Name == "restock") != (names["reserve sold_out"] > 0) {
-				t.Errorf("outcomes %v", names)
+				t.Errorf("got the outcomes %v, want sold_out in exactly the sellout and restock workloads", names)
 			}
 			if (w.Name == "mix") != (names["confirm accepted"] > 0 && names["cancel accepted"] > 0) {
-				t.Errorf("follow-ups %v", names)
+				t.Errorf("got the outcomes %v, want confirms and cancels in exactly the mix workload", names)
 			}
 			if w.batch == 0 && w.Name != "sellout" && r.Proof.Repeats == 0 {
-				t.Error("nothing was repeated")
+				t.Error("no reservation was retried, want some")
 			}
 		})
 	}
@@ -43,7 +43,7 @@ func TestEveryWorkload(t *testing.T) {
 func runOnce(t *testing.T, cfg *Config) *Result {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("runs by the real clock, and needs a processor: make check")
+		t.Skip("uses real time and needs an idle CPU core: run make check")
 	}
 	r, err := Run(t.Context(), *cfg, "test", nil)
 	if err != nil {
@@ -52,7 +52,7 @@ func runOnce(t *testing.T, cfg *Config) *Result {
 	return r
 }
 
-// TestProofNotices has one fault of a cluster per row.
+// TestProofNotices checks that the stock verification detects each fault of the fake cluster.
 func TestProofNotices(t *testing.T) {
 	for _, row := range []struct {
 		fault, workload string
@@ -71,22 +71,25 @@ func TestProofNotices(t *testing.T) {
 		cfg := f.config(row.workload)
 		cfg.Stock = row.stock
 		if r := runOnce(t, &cfg); r.Proof.Holds() || !row.noticed(&r.Proof) {
-			t.Errorf("%s: %+v", row.fault, r.Proof)
+			t.Errorf("fault %s: got the proof %+v, want it to detect the fault", row.fault, r.Proof)
 		}
 	}
 }
 
-// TestStallIsCharged: requests that are due during a stall count from when they were due,
-// although they could not be sent.
+// TestStallCountsTowardLatency checks that the latency of requests that are due during a stall counts from when
+// they were due, although they could not be sent then.
 func TestStallIsCharged(t *testing.T) {
 	f := newFakeCluster(t, "")
 	cfg := f.config("hot")
-	cfg.Arrivals, cfg.Rate, cfg.Connections, cfg.Duration = Constant, 200, 1, time.Second
+	cfg.Arrivals = Constant
+	cfg.Rate = 200
+	cfg.Connections = 1
+	cfg.Duration = time.Second
 	f.stall = make(chan struct{})
 	time.AfterFunc(600*time.Millisecond, func() { close(f.stall) })
 	r := runOnce(t, &cfg)
-	// The first request waits from 5 ms on. Some 119 became due behind it, and half of
-	// these waited for more than 300 ms.
+	// The first request is stalled from 5 ms on. About 119 more become due behind it, and half of those wait for
+	// more than 300 ms.
 	o := r.Operations[0].Outcomes[0]
 	slow := 1.0
 	for _, p := range o.Curve {
@@ -95,16 +98,22 @@ func TestStallIsCharged(t *testing.T) {
 		}
 	}
 	if o.Count < 150 || slow < 0.1 || o.Max < 500 || r.Driver.Crowded < 0.3 {
-		t.Errorf("%d requests, %.2f of them slow, the slowest took %.0f ms; crowded %.2f", o.Count, slow, o.Max, r.Driver.Crowded)
+		t.Errorf("got %d requests, a slow fraction of %.2f, a maximum of %.0f ms and a crowded fraction of %.2f, "+
+			"want at least 150, 0.1, 500 and 0.3", o.Count, slow, o.Max, r.Driver.Crowded)
 	}
 }
 
-// TestWhoWaitsTooLongGivesUp: requests that can't be sent in time are not sent, and the run
-// ends soon after its time.
+// TestOverdueRequestsAreNotSent checks that the driver drops requests whose deadline passes before a connection is
+// idle.
 func TestWhoWaitsTooLongGivesUp(t *testing.T) {
 	f := newFakeCluster(t, "")
 	cfg := f.config("hot")
-	cfg.Arrivals, cfg.Rate, cfg.Connections, cfg.Duration, cfg.Timeout, cfg.Repeat = Constant, 500, 1, time.Second, 100*time.Millisecond, 0
+	cfg.Arrivals = Constant
+	cfg.Rate = 500
+	cfg.Connections = 1
+	cfg.Duration = time.Second
+	cfg.Timeout = 100 * time.Millisecond
+	cfg.Repeat = 0
 	f.stall = make(chan struct{})
 	time.AfterFunc(400*time.Millisecond, func() { close(f.stall) })
 	r := runOnce(t, &cfg)
@@ -113,19 +122,23 @@ func TestWhoWaitsTooLongGivesUp(t *testing.T) {
 		counts[o.Outcome] = o.Count
 	}
 	if counts["gave_up"] < 50 || counts["accepted"] < 50 || !r.Proof.Holds() {
-		t.Errorf("%v %+v", counts, r.Proof)
+		t.Errorf("got %v and %+v, want at least 50 gave_up, 50 accepted and a passing proof", counts, r.Proof)
 	}
 	if asked := counts["gave_up"] + counts["accepted"] + counts["unknown"]; asked != 499 || r.Rates.Answered > 499 {
-		t.Errorf("%v of 499 requests, %+v", counts, r.Rates)
+		t.Errorf("got the outcomes %v and the rates %+v, want 499 requests in total", counts, r.Rates)
 	}
 }
 
-// TestDeadlinesCountFromWhenRequestsAreDue: waiting for a connection takes from a request's
-// time, and one that waits longer than Patience is not sent.
+// TestDeadlinesCountFromWhenRequestsAreDue checks that the wait for a connection reduces a request's timeout, and
+// that a request is not sent after waiting longer than MaxConnectionWait.
 func TestDeadlinesCountFromWhenRequestsAreDue(t *testing.T) {
 	f := newFakeCluster(t, "")
 	cfg := f.config("hot")
-	cfg.Arrivals, cfg.Rate, cfg.Connections, cfg.Duration, cfg.Repeat = Constant, 500, 1, time.Second, 0
+	cfg.Arrivals = Constant
+	cfg.Rate = 500
+	cfg.Connections = 1
+	cfg.Duration = time.Second
+	cfg.Repeat = 0
 	cfg.Timeout, cfg.Patience = 10*time.Second, 200*time.Millisecond
 	f.stall = make(chan struct{})
 	time.AfterFunc(400*time.Millisecond, func() { close(f.stall) })
@@ -137,18 +150,21 @@ func TestDeadlinesCountFromWhenRequestsAreDue(t *testing.T) {
 		}
 	}
 	if gaveUp < 50 || r.Settings.Patience != 0.2 {
-		t.Errorf("%d gave up; %+v", gaveUp, r.Settings)
+		t.Errorf("%d requests were dropped with the settings %+v, want at least 50 and a maximum wait of 0.2 s", gaveUp, r.Settings)
 	}
 	if least := f.leastTime(); least > 9950*time.Millisecond || least < 9*time.Second {
-		t.Errorf("the request with the least time had %v: what it waited is not gone, or it waited for too long", least)
+		t.Errorf("the shortest timeout was %v, want 9s to 9.95s after subtracting the wait", least)
 	}
 }
 
-// TestInterruptedRun reports the results so far, with the proof.
+// TestInterruptedRun checks that an interrupted run returns its partial result and verifies the stock.
 func TestInterruptedRun(t *testing.T) {
 	f := newFakeCluster(t, "")
 	cfg := f.config("hot")
-	cfg.Arrivals, cfg.Rate, cfg.Duration, cfg.Timeout = Constant, 100, time.Hour, 30*time.Second
+	cfg.Arrivals = Constant
+	cfg.Rate = 100
+	cfg.Duration = time.Hour
+	cfg.Timeout = 30 * time.Second
 	ctx, stop := context.WithCancel(t.Context())
 	r, err := Run(ctx, cfg, "test", func(l Live) {
 		if l.Phase == "run" {
@@ -156,27 +172,29 @@ func TestInterruptedRun(t *testing.T) {
 		}
 	})
 	if err != nil || !r.Interrupted || !r.Proof.Holds() || r.Proof.Sold == 0 || r.Seconds > 60 {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("Run returned %+v, %v, want an interrupted result with a passing proof", r, err)
 	}
 }
 
-// TestNobodyThere covers runs that can't start.
+// TestUnreachableCluster checks that an unreachable admin port is an error, and that an unreachable data port gives
+// unknown outcomes.
 func TestNobodyThere(t *testing.T) {
 	cfg := Default()
 	cfg.Ops = "http://127.0.0.1:1"
 	if _, err := Run(t.Context(), cfg, "test", nil); err == nil {
-		t.Error("a run against nobody")
+		t.Error("Run succeeded with an unreachable admin port, want an error")
 	}
 	f := newFakeCluster(t, "")
 	cfg = f.config("hot")
 	cfg.Nodes = []string{"127.0.0.1:1"}
 	r := runOnce(t, &cfg)
 	if r.Rates.Accepted != 0 || r.Operations[0].Outcomes[0].Outcome != "unknown" {
-		t.Errorf("%+v", r.Operations)
+		t.Errorf("got %+v with an unreachable data port, want only unknown outcomes", r.Operations)
 	}
 }
 
-// TestCertificateForAnotherName: through such a node nothing would be sold, and nobody would know why.
+// TestCertificateForAnotherName checks that a run does not start if a node's certificate lacks its address.
+// Otherwise, all requests to that node would fail without an explanation.
 func TestCertificateForAnotherName(t *testing.T) {
 	f := newFakeCluster(t, "")
 	secure := httptest.NewTLSServer(f.Config.Handler) // its certificate has 127.0.0.1, and not localhost
@@ -185,21 +203,21 @@ func TestCertificateForAnotherName(t *testing.T) {
 	cfg.Ops, cfg.TLS = secure.URL, secure.Client().Transport.(*http.Transport).TLSClientConfig
 	cfg.Nodes = []string{strings.Replace(secure.Listener.Addr().String(), "127.0.0.1", "localhost", 1)}
 	if _, err := Run(t.Context(), cfg, "test", nil); err == nil || !strings.Contains(err.Error(), cfg.Nodes[0]) || !strings.Contains(err.Error(), "certificate is valid for") {
-		t.Errorf("got %v", err)
+		t.Errorf("Run returned %v, want a certificate error that names the node", err)
 	}
 }
 
-// TestClientRuns uses the Go client, which makes batches.
+// TestRunWithGoClient checks a run through the Go client, which batches requests.
 func TestClientRuns(t *testing.T) {
 	f := newFakeCluster(t, "")
 	cfg := f.config("carts")
 	cfg.Client, cfg.Connections = true, 32
 	if r := runOnce(t, &cfg); !r.Proof.Holds() || r.Proof.Repeats == 0 {
-		t.Errorf("%+v", r.Proof)
+		t.Errorf("got %+v, want a passing proof with retries", r.Proof)
 	}
 }
 
-// TestConfig has invalid configurations.
+// TestValidateConfig checks that Validate rejects invalid configurations and accepts the default.
 func TestConfig(t *testing.T) {
 	for name, change := range map[string]func(c *Config){
 		"address":     func(c *Config) { c.Nodes = []string{"http://127.0.0.1:8400"} },
@@ -223,10 +241,10 @@ func TestConfig(t *testing.T) {
 		c := Default()
 		change(&c)
 		if c.Validate() == nil {
-			t.Errorf("%s: %+v was taken", name, c)
+			t.Errorf("%s: Validate accepted %+v, want an error", name, c)
 		}
 	}
 	if c := Default(); c.Validate() != nil {
-		t.Error(c.Validate())
+		t.Errorf("Validate returned %v for the default configuration, want nil", c.Validate())
 	}
 }

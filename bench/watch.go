@@ -2,11 +2,11 @@ package bench
 
 import "time"
 
-// windowLength is the length of a run's windows.
+// windowLength is the interval at which a run's statistics are sampled.
 const windowLength = time.Second
 
-// watch collects a driver's records window by window. It has one goroutine,
-// until stop.
+// windowCollector drains a driver's recorder once per window, and reports the progress. Its goroutine runs until
+// stop is called.
 type watch struct {
 	d       *driver
 	live    func(Live)
@@ -40,7 +40,7 @@ func (w *watch) run() {
 	}
 }
 
-// turn ends a window.
+// finishWindow ends the current window, stores its statistics, and reports the progress.
 func (w *watch) turn() {
 	now := time.Since(w.d.began)
 	set := w.d.rec.turn()
@@ -53,7 +53,7 @@ func (w *watch) turn() {
 	}
 }
 
-// stop ends the last window.
+// stop ends the last window and waits for the goroutine to exit.
 func (w *watch) stop() {
 	close(w.ending)
 	<-w.ended

@@ -10,54 +10,58 @@ import (
 const (
 	maxUnits = 1_000_000_000
 	maxSKUs  = 100_000
-	maxCart  = 32       // as the API has it
-	plenty   = maxUnits // more than any run requests
+	maxCart  = 32       // the API's limit
+	plenty   = maxUnits // more units than any run requests
 
-	// hold is the lifetime of reservations without a follow-up: longer than a run, so that
-	// they can be counted at its end.
+	// longTTL is the TTL of all reservations that are not left to expire. It outlasts a run, so that the
+	// reservations can be counted at the end.
 	hold = 24 * time.Hour
-	// shortHold is the lifetime of those that are left to expire.
+	// shortTTL is the TTL of reservations that are left to expire.
 	shortHold = 2 * time.Second
 )
 
-// Fate is what happens to a reservation.
+// BuyerAction is what a simulated buyer does with a reservation.
 type Fate uint8
 
-// The fates.
+// These constants are the actions of a simulated buyer.
 const (
-	Keep    Fate = iota // it stays reserved
-	Confirm             // it is sold
-	Cancel              // it is given back
-	Expire              // it is left to expire
+	Keep    Fate = iota // The reservation stays open.
+	Confirm             // The buyer confirms the reservation.
+	Cancel              // The buyer cancels the reservation.
+	Expire              // The buyer lets the reservation expire.
 )
 
-// Workload is a type of load. Its functions use only the given random numbers, so that a
-// seed repeats a run's requests.
+// Workload describes a type of load. Its functions use only the random source that they are given, so that a seed
+// reproduces the requests of a run.
 type Workload struct {
 	Name  string
 	About string // one sentence
 
-	skus  int
-	stock func(asked float64) int64 // units of each SKU, by the units that an open loop will request of it
+	skus int
+	// defaultStock returns the units of each SKU, given the units that the run is expected to request of that SKU.
+	stock func(asked float64) int64
 	batch int
-	cart  int // SKUs of a request, of workloads that let it be chosen; else 0
+	// The default number of SKUs in a cart. It is 0 if the workload does not support carts.
+	cart int
 
-	lines func(r *rand.Rand, m *menu) []int // which SKUs a request has a unit of
+	// pickSKUs returns the indexes of the SKUs of one reservation, which has one unit of each.
+	lines func(r *rand.Rand, m *menu) []int
 	fate  func(r *rand.Rand) (Fate, time.Duration)
-	// followed: some reservations are confirmed or canceled.
+	// hasFollowUps is true if some reservations are confirmed or canceled.
 	followed bool
-	profile  profile // nil: a constant rate
-	restock  float64 // part of the run after which the SKUs are restocked; 0: never
+	profile  profile // If it is nil, the rate is constant.
+	// The fraction of the run after which all SKUs are restocked. It is 0 if the workload has no restock.
+	restock float64
 }
 
-// profile is the current part of the rate at a time of a run.
+// rateProfile returns the fraction of the peak request rate at a given time of a run.
 type profile func(at, length time.Duration) float64
 
-// menu has the SKUs of a run.
+// catalog describes the SKUs that a worker chooses from.
 type menu struct {
-	n    int        // how many there are
-	cart int        // how many a request takes
-	pick func() int // one of them, at random by demand
+	n    int        // The number of SKUs.
+	cart int        // The number of SKUs in a cart.
+	pick func() int // Returns a random SKU index with a Zipf distribution.
 }
 
 // workloads lists all workloads in the order of the help text.
@@ -100,7 +104,7 @@ var workloads = []Workload{
 	},
 }
 
-// Workloads lists what can be run.
+// Workloads returns all workloads.
 func Workloads() []Workload { return workloads }
 
 func find(name string) (*Workload, error) {
@@ -143,7 +147,7 @@ func cart(r *rand.Rand, m *menu) []int {
 
 func keep(*rand.Rand) (Fate, time.Duration) { return Keep, 0 }
 
-// mixed simulates buyers who take a while before they pay or leave.
+// pickMixedAction returns a random action for a buyer, and the think time before the buyer takes it.
 func mixed(r *rand.Rand) (Fate, time.Duration) {
 	think := time.Duration(r.Int64N(int64(time.Second)))
 	switch n := r.IntN(10); {
@@ -156,12 +160,12 @@ func mixed(r *rand.Rand) (Fate, time.Duration) {
 	}
 }
 
-// openingRise is how much the demand grows within a second when a sale opens: Alibaba
-// reported 122 times for Double 11.
+// openingRateFactor is the factor by which demand grows within a second when a sale opens. Alibaba reported a
+// factor of 122 for its Double 11 sale.
 const openingRise = 122
 
-// opening is the rate around the opening of a sale, after a fifth of the run. It rises
-// within a second, or within a tenth of a run shorter than ten seconds.
+// saleOpeningProfile is the rateProfile of a sale that opens after a fifth of the run. The rate reaches its peak
+// within a second, or within a tenth of the run if that is shorter.
 func opening(at, length time.Duration) float64 {
 	rise := min(time.Second, length/10)
 	switch passed := at - length/5; {
@@ -177,7 +181,7 @@ func opening(at, length time.Duration) float64 {
 // zipfExponent is the skew of the demand for SKUs.
 const zipfExponent = 1.1
 
-// zipf draws numbers below n.
+// newZipfPicker returns a function that draws numbers from 0 to n-1 with a Zipf distribution.
 func zipf(r *rand.Rand, n int) func() int {
 	z := rand.NewZipf(r, zipfExponent, 1, uint64(n-1))
 	return func() int { return int(z.Uint64()) }

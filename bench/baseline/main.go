@@ -1,6 +1,5 @@
-// Command baseline is an HTTP server that reads the body and answers with a
-// constant reservation. Measured in the same run as Stockade and on the same
-// HTTP stack, it shows what the work behind the handler costs, on any machine.
+// Command baseline is an HTTP server that reads each request body and responds with a constant reservation. It uses
+// net/http and does no other work, so it is a reference for Stockade's throughput on the same machine.
 package main
 
 import (
@@ -13,7 +12,7 @@ import (
 	"time"
 )
 
-// answer has the length of a real reservation.
+// responseBody has the length of a real reservation.
 const answer = `{"id":"r-000g000000005a8x","status":"reserved","lines":[{"sku":"demo","quantity":1}],` +
 	`"created_at":"2026-01-01T00:00:00.000Z","expires_at":"2026-01-01T00:10:00.000Z"}`
 
@@ -30,10 +29,10 @@ func main() {
 	log.Fatal(server.Serve(l))
 }
 
-// nothing answers without doing anything.
+// serveConstantResponse discards the request body and sends responseBody.
 func nothing(w http.ResponseWriter, r *http.Request) {
 	if _, err := io.Copy(io.Discard, r.Body); err != nil {
-		return // the client has left
+		return // The client has disconnected.
 	}
 	h := w.Header()
 	h.Set("Content-Type", "application/json")

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// redis starts Redis or Valkey for as long as f measures it.
+// withRedis starts Redis or Valkey, calls f with its address, and then stops it.
 func (b *bench) redis(which server, f func(addr string)) {
 	b.Helper()
 	s := servers(b, which)
@@ -26,14 +26,14 @@ func (b *bench) redis(which server, f func(addr string)) {
 	f(s.RedisAddr)
 }
 
-// cluster is nodes of Stockade, each a process.
+// cluster is a Stockade cluster in which each node is a process.
 type cluster struct {
 	*bench
 	*Servers
-	addr string // of the data port of the first node
+	addr string // The data port of the first node.
 }
 
-// stockade starts three nodes with default settings while f measures them.
+// withStockade starts three nodes with default settings, calls f, and then stops them.
 func (b *bench) stockade(f func(*cluster)) {
 	b.Helper()
 	c := b.cluster(b.builds[0], 3, 1)
@@ -45,7 +45,7 @@ func (b *bench) stockade(f func(*cluster)) {
 // defaultShards is the number of shards of a cluster with default settings.
 const defaultShards = 6
 
-// cluster starts nodes, and waits until they are ready.
+// startCluster starts a cluster, waits until it is ready, and creates the SKUs "demo" and "gone".
 func (b *bench) cluster(of build, nodes, activeShards int) *cluster {
 	b.Helper()
 	c := &cluster{bench: b, Servers: servers(b, 0)}
@@ -65,8 +65,8 @@ func (c *cluster) kill() {
 	c.Close()
 }
 
-// settle waits until the shards are led where they stay: after the first elections most are handed over once. Of three nodes the
-// last leads the first shard then.
+// awaitStableLeaders waits for the leadership transfers that follow the first elections. In a cluster of three
+// nodes, the last node then leads the first shard.
 func (c *cluster) settle() {
 	c.Helper()
 	c.must(c.await(c.Context(), c.leadersSettled))
@@ -95,7 +95,7 @@ func (c *cluster) metric(name string) (sum float64) {
 	return sum
 }
 
-// processor is the nodes' processor time.
+// totalCPUTime returns the CPU time that all nodes have used.
 func (c *cluster) processor() time.Duration { return c.cpuTime(c.processes...) }
 
 // cpuTime returns the total CPU time that processes have used.
@@ -116,15 +116,15 @@ func (c *cluster) warmUp(p protocol) {
 	c.must(err)
 }
 
-// atRest is the processor time of the idle nodes, in milliseconds per second.
+// measureIdleCPU returns the CPU time that the nodes use without requests, in milliseconds per second.
 func (c *cluster) atRest() float64 {
-	<-time.After(time.Second) // let the start complete
+	<-time.After(time.Second) // Let the startup finish.
 	before := c.processor()
 	<-time.After(each)
 	return (c.processor() - before).Seconds() * 1000 / each.Seconds()
 }
 
-// median of what f takes.
+// medianDuration calls f n times and returns the median duration of a call.
 func (b *bench) median(n int, f func() error) time.Duration {
 	b.Helper()
 	took := make([]time.Duration, n)
@@ -137,7 +137,7 @@ func (b *bench) median(n int, f func() error) time.Duration {
 	return took[n/2]
 }
 
-// sync is the time to append 4 KiB to a file and sync it.
+// measureFsync returns the median time to append 4 KiB to a file and fsync it.
 func (b *bench) sync() time.Duration {
 	file, err := os.Create(filepath.Join(b.programs, "sync"))
 	b.must(err)
@@ -150,14 +150,14 @@ func (b *bench) sync() time.Duration {
 	})
 }
 
-// roundTrip is the time to send 64 bytes over loopback and back.
+// measureRoundTrip returns the median time to send 64 bytes over loopback and receive them back.
 func (b *bench) roundTrip() time.Duration {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	b.must(err)
 	defer l.Close()
 	go func() {
 		if c, err := l.Accept(); err == nil {
-			_, _ = io.Copy(c, c) // until the other end closes
+			_, _ = io.Copy(c, c) // Echo until the other end closes.
 			c.Close()
 		}
 	}()

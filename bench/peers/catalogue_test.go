@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// catalogue compares catalog workloads on six active shards with the hot SKU, and with one active shard.
+// compareCatalogs compares catalog workloads on six active shards with the hot SKU, and with one active shard.
 func (b *bench) catalogue() {
 	six := b.cluster(b.builds[0], 3, defaultShards)
 	defer six.kill()
@@ -101,7 +101,7 @@ func (b *bench) catalogueInPostgres() {
 	})
 }
 
-// postgres starts a PostgreSQL with the same catalogue for as long as f measures it.
+// withPostgres starts PostgreSQL with the ordinary catalog, calls f, and then stops the server.
 func (b *bench) postgres(which server, f func(Peer)) {
 	b.Helper()
 	s := servers(b, which)
@@ -112,7 +112,7 @@ func (b *bench) postgres(which server, f func(Peer)) {
 	f(p)
 }
 
-// pgCatalogue is pgOrder for many SKUs with few units each.
+// pgCatalog is like pgOrder, but has many SKUs with few units each.
 type pgCatalogue struct{ *pg }
 
 func openCatalogue(ctx context.Context, s *Servers) (Peer, error) {
@@ -129,7 +129,7 @@ func (p *pgCatalogue) Stock(ctx context.Context, units int) error {
 	return err
 }
 
-// Reserve implements Peer. An order's key says which SKU it is for.
+// Reserve implements Peer. A hash of the order's key selects the SKU.
 func (p *pgCatalogue) Reserve(ctx context.Context, order string) (Outcome, error) {
 	return p.take(ctx, order, fmt.Sprintf(`
 WITH taken AS (UPDATE stock SET available = available - 1 WHERE sku = 'c-' || abs(hashtext($1)) %% %d AND available >= 1 RETURNING 1)

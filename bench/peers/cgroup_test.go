@@ -11,20 +11,20 @@ import (
 	"time"
 )
 
-// A machine has quota of processor time in each period, and stands still for the rest. The period is short, for each step of a
-// reservation may have to wait for the next one.
+// A simulated machine gets cpuQuota of CPU time in each cpuPeriod, and is throttled for the rest of the period. The
+// period is short, because each step of a reservation may have to wait for the next period.
 const (
 	period = 20 * time.Millisecond
 	quota  = period / 10
 )
 
-// cgroup is the folder of a control group that stands for a machine.
+// cgroup is a Linux control group that simulates one machine by limiting its CPU time.
 type cgroup struct {
 	dir string
 	v1  bool
 }
 
-// newCgroup makes a control group without a limit.
+// newCgroup creates a control group without a CPU limit.
 func newCgroup(name string) (cgroup, error) {
 	const root = "/sys/fs/cgroup"
 	name = fmt.Sprintf("stockade-growth-%d-%s", os.Getpid(), name)
@@ -43,7 +43,7 @@ func newCgroup(name string) (cgroup, error) {
 // add moves a process with all its threads into the group.
 func (g cgroup) add(pid int) error { return g.write("cgroup.procs", strconv.Itoa(pid)) }
 
-// limit gives the group its quota, or takes the limit away.
+// setLimited turns the group's CPU quota on or off.
 func (g cgroup) limit(on bool) error {
 	switch {
 	case g.v1 && on:

@@ -15,30 +15,29 @@ import (
 	"stockade/bench/peers/internal/socket"
 )
 
-// client sends requests over many connections, one at a time on each. One thread serves
-// them all with two system calls per request, because it shares the processors with the
-// measured servers.
+// loadClient sends requests over many connections, with one request in flight on each. One thread serves all
+// connections with two system calls per request, because the client shares the CPU cores with the measured servers.
 type client struct {
 	protocol
-	poll   int // epoll's descriptor
+	poll   int // The epoll file descriptor.
 	events []syscall.EpollEvent
 	conns  []*conn
 
-	next int64 // number of the next reservation
+	next int64 // The number that becomes the next reservation's idempotency key.
 	tally
 }
 
-// tally is what came of a load.
+// loadResult contains the counts and the latencies of one load run.
 type tally struct {
 	made        int             // successful reservations
 	rejected    int             // responses with status 409
 	unknown     int             // responses with status 504, whose outcome is not known
 	unavailable []time.Duration // latency of each response with status 503
 	lasted      time.Duration
-	took        []time.Duration // by each request, sorted
+	took        []time.Duration // latency of each request, sorted
 }
 
-// rate is the successful reservations per second.
+// rate returns the successful reservations per second.
 func (t tally) rate() float64 { return float64(t.made) / t.lasted.Seconds() }
 
 // completedRate returns the requests per second that were either accepted or rejected for lack of stock.
@@ -60,7 +59,7 @@ func (t *tally) add(run tally) {
 	t.took = append(t.took, run.took...)
 }
 
-// p50 is the median latency of a request.
+// p50 returns the median latency of a request.
 func (t tally) p50() time.Duration { return percentile(t.took, 50) }
 
 func percentile(sorted []time.Duration, percent float64) time.Duration {
@@ -70,11 +69,11 @@ func percentile(sorted []time.Duration, percent float64) time.Duration {
 // conn is a connection with at most one request in flight.
 type conn struct {
 	*socket.Conn
-	answer []byte    // received part of the answer
+	answer []byte    // the part of the response that has been received
 	due    time.Time // the latency of the request is measured from this time
 }
 
-// load keeps so many connections to each address busy for a while, without TLS.
+// runLoad opens perAddr connections without TLS to each address, and keeps them busy for d.
 func (p protocol) load(each int, d time.Duration, addrs ...string) (tally, error) {
 	c, err := p.connect(each, nil, addrs...)
 	if err != nil {
@@ -154,7 +153,7 @@ func (c *client) dial(addr string, config *tls.Config) error {
 
 func (c *client) close() {
 	for _, conn := range c.conns {
-		_ = conn.Close() // no request is in flight, or the measurement failed
+		_ = conn.Close() // No request is in flight, or the measurement has failed.
 	}
 	_ = syscall.Close(c.poll)
 }
@@ -296,7 +295,7 @@ func (c *client) receiveReady(completed func(*conn) error) error {
 	return nil
 }
 
-// receive reads available data, and returns whether the answer is complete.
+// receive reads the available data from a connection, and reports whether the response is complete.
 func (c *client) receive(from *conn) (done bool, err error) {
 	before := len(from.answer)
 	from.answer, err = from.Receive(from.answer)

@@ -1,7 +1,7 @@
-// Package peers implements the usual ways in which shops reserve stock, each in its
-// best-known form, on real servers. It measures what they cost, and what they do when a
-// client dies in the middle and its request is sent again. Stockade is one of the peers, and
-// the tests also measure it in more detail. It needs Linux.
+// Package peers compares Stockade with the usual ways in which shops reserve stock. Each of these "peers" is
+// implemented in its best-known form on real servers. The tests measure the throughput of each peer, and what
+// happens when a client dies during a request and the request is retried. Stockade is one of the peers, and the
+// tests also measure it in more detail. The package needs Linux.
 //
-// It is a module of its own, so that its drivers are not dependencies of Stockade.
+// The package is a separate module, so that its database drivers are not dependencies of Stockade.
 package peers

@@ -10,7 +10,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// etcdTxn compares the count and writes it with the order.
+// etcdTxn reserves with an etcd transaction, which checks that the stock is unchanged and then writes the stock and
+// the order.
 type etcdTxn struct {
 	db *clientv3.Client
 }
@@ -32,7 +33,7 @@ func (p *etcdTxn) Stock(ctx context.Context, units int) error {
 	return err
 }
 
-// etcdTries limits the attempts of a transaction that conflicts with others.
+// etcdMaxAttempts limits the attempts of a transaction that conflicts with others.
 const etcdTries = 500
 
 // Reserve implements Peer.
@@ -53,8 +54,10 @@ func (p *etcdTxn) Reserve(ctx context.Context, order string) (Outcome, error) {
 		if left < 1 {
 			return p.again(ctx, key)
 		}
+		stockUnchanged := clientv3.Compare(clientv3.ModRevision("stock"), "=", got.Kvs[0].ModRevision)
+		orderIsNew := clientv3.Compare(clientv3.CreateRevision(key), "=", 0)
 		res, err := p.db.Txn(ctx).
-			If(clientv3.Compare(clientv3.ModRevision("stock"), "=", got.Kvs[0].ModRevision), clientv3.Compare(clientv3.CreateRevision(key), "=", 0)).
+			If(stockUnchanged, orderIsNew).
 			Then(clientv3.OpPut("stock", strconv.Itoa(left-1)), clientv3.OpPut(key, "1")).
 			Else(clientv3.OpGet(key)).Commit()
 		switch {
@@ -72,8 +75,8 @@ func (p *etcdTxn) Reserve(ctx context.Context, order string) (Outcome, error) {
 	return Busy, nil
 }
 
-// again distinguishes an order that was served before from one that came too
-// late.
+// outcomeWhenOutOfStock returns Sold if an earlier attempt has already reserved a unit for the order, and SoldOut
+// otherwise.
 func (p *etcdTxn) again(ctx context.Context, key string) (Outcome, error) {
 	got, err := p.db.Get(ctx, key)
 	if err != nil || len(got.Kvs) > 0 {
@@ -88,7 +91,8 @@ func (p *etcdTxn) Count(ctx context.Context) (c Count, err error) {
 	if err != nil || len(got.Kvs) != 1 {
 		return c, err
 	}
-	if c.Left, err = number(string(got.Kvs[0].Value)); err != nil {
+	c.Left, err = number(string(got.Kvs[0].Value))
+	if err != nil {
 		return c, err
 	}
 	orders, err := p.db.Get(ctx, "order:", clientv3.WithPrefix(), clientv3.WithKeysOnly())

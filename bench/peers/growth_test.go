@@ -12,16 +12,17 @@ import (
 	"time"
 )
 
-// sizes are the numbers of machines; the others are compared with the first.
+// machineCounts lists the cluster sizes to measure. The first size is the baseline for the others.
 var sizes = []int{3, 6, 9}
 
-// demand is a workload.
+// workload describes the requests of a measurement, and the stock that they need.
 type demand struct {
 	name string
 	protocol
-	stock  *catalog // nil for the hot SKU
-	lines  int      // of a reservation, with one unit each
-	buyers int      // connections to each machine: enough to keep it busy, and so few that they are served before their deadline
+	stock *catalog // nil for the hot SKU
+	lines int      // The lines in each reservation. Each line has one unit.
+	// The connections per machine. They must saturate the machine without making requests miss their deadline.
+	buyers int
 }
 
 func newDemand(name string, stock *catalog, lines, buyers int) demand {
@@ -45,11 +46,12 @@ var (
 	demands = []demand{hotDemand, catalogDemand, cartDemand, zipfDemand}
 )
 
-// layout is a cluster that is measured.
+// layout describes the build, the size and the number of active shards of a measured cluster.
 type layout struct {
 	build
-	nodes   int
-	sharded bool // each node leads a shard that sells; else one sells
+	nodes int
+	// If true, each node leads an active shard. Otherwise, only one shard is active.
+	sharded bool
 }
 
 func (l layout) activeShards() int {
@@ -70,13 +72,13 @@ func (l layout) String() string {
 	return fmt.Sprintf("%s%d machines, %s", l.label, l.nodes, l.shards())
 }
 
-// trial is a load on a cluster.
+// trial identifies one workload on one cluster layout.
 type trial struct {
 	layout
 	demand string
 }
 
-// yield has the results of a trial in each round.
+// trialResults contains the results of a trial in each round.
 type yield struct {
 	sales     sample // reservations per second
 	rejected  sample // percentage of responses with status 409
@@ -84,22 +86,22 @@ type yield struct {
 	transfers sample // between shards, per reservation
 
 	// The remaining fields are shares of the machines' CPU quota.
-	used, busiest sample // by all machines on average, and by one
-	idle          sample // by the same cluster without requests
-	history       sample // to write the history of the sales afterwards
+	used, busiest sample // the average of all machines, and the busiest machine
+	idle          sample // the same cluster without requests
+	history       sample // writing the sales history after the run
 }
 
-// growth has the yields of all trials.
+// scalingResults contains the results of all trials.
 type growth map[trial]*yield
 
-// TestGrowth measures what more machines sell, for docs/performance.md. The books must be right after each load. The figures are
-// only valid on an otherwise idle machine with two processors or more.
+// TestGrowth measures how throughput scales with the number of machines, for docs/performance.md. It verifies the
+// stock after each load. The results are valid only on an otherwise idle machine with at least two cores.
 func TestGrowth(t *testing.T) {
 	picture := os.Getenv("GROWTH_PICTURE")
 	if picture == "" {
-		t.Skip("make growth runs it")
+		t.Skip("run this test with make growth")
 	}
-	// The control groups must be removed, also when nobody reads the output any more.
+	// Catch signals, including SIGPIPE from a closed output, so that the control groups are always removed.
 	stopped, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	defer stop()
 	b := newBench(t)
@@ -124,7 +126,7 @@ func (b *bench) forEachLayout(stopped context.Context, layouts []layout, measure
 			measure(l, m)
 			m.close()
 		}
-		slices.Reverse(layouts) // so that none is always the first
+		slices.Reverse(layouts) // No layout should always run first.
 	}
 }
 
@@ -201,7 +203,7 @@ func (b *bench) noteGrowthRatios(g growth) {
 	}
 }
 
-// table shows the yields of the layouts in Markdown.
+// markdownTable formats the results of the layouts as a Markdown table.
 func (g growth) table(layouts []layout) string {
 	layouts = slices.SortedFunc(slices.Values(layouts), func(a, b layout) int {
 		return strings.Compare(fmt.Sprint(a.label, a.sharded, a.nodes), fmt.Sprint(b.label, b.sharded, b.nodes))

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// machines is a cluster with each node in a control group.
+// limitedCluster is a cluster in which each node runs in its own control group, which simulates a machine.
 type machines struct {
 	*cluster
 	groups   []cgroup
-	promised map[string]promises // by the prefix of the SKUs
+	promised map[string]promises // by SKU prefix
 }
 
-// promises are units: that buyers were told they have, and of which they were told that it is not known.
+// expectedUnits counts the units of acknowledged reservations, and of requests with an unknown outcome.
 type promises struct{ sure, unknown int }
 
 // startMachines starts a cluster, waits until its leaders have settled, and warms it up. The caller must close it.
@@ -47,7 +47,8 @@ func (m *machines) close() {
 	m.groups = nil
 }
 
-// limited holds the machines to their quota during f, and returns the part of it that they used: on average, and the most.
+// runWithCPULimit enforces the CPU quota while f runs. It returns the fraction of the quota that the machines used
+// on average, and that the busiest machine used.
 func (m *machines) limited(f func()) (mean, most float64) {
 	before := make([]time.Duration, len(m.groups))
 	for i, g := range m.groups {
@@ -58,7 +59,8 @@ func (m *machines) limited(f func()) (mean, most float64) {
 	f()
 	for i, g := range m.groups {
 		part := partOfQuota(m.cpuTime(m.processes[i])-before[i], time.Since(began))
-		mean, most = mean+part/float64(len(m.groups)), max(most, part)
+		mean += part / float64(len(m.groups))
+		most = max(most, part)
 		m.must(g.limit(false))
 	}
 	return mean, most
@@ -99,8 +101,8 @@ type limitedRun struct {
 	elections     float64
 }
 
-// sell runs a workload under the CPU quota, and records its reservations for checkBooks. The total number of
-// connections depends on the size of the cluster, not on how many of its nodes receive requests.
+// runWorkload runs a workload under the CPU quota, and records its reservations for verifyStock. The total number
+// of connections depends on the size of the cluster, not on how many of its nodes receive requests.
 func (m *machines) sell(d demand, duration time.Duration) limitedRun {
 	const electionsWon = "stockade_shard_elections_won_total"
 	addrs := m.recommendedNodes()
@@ -138,18 +140,20 @@ func (m *machines) measure(d demand, duration time.Duration) (run limitedRun, hi
 	return run, history
 }
 
-// rest is the part of their quota that the machines use in a second without requests.
+// measureIdleQuota returns the fraction of their quota that the machines use in a second without requests.
 func (m *machines) rest() float64 {
 	used, _ := m.limited(func() { <-time.After(time.Second) })
 	return used
 }
 
-// auditInterval is the number of SKUs for each one that checkBooks audits.
+// auditInterval makes verifyStock reconcile the stock of every 1,000th SKU.
 const auditInterval = 1000
 
-// checkBooks compares the units of some SKUs that are not for sale with what buyers were told, and audits some of these SKUs.
+// verifyStock checks that the reserved units of the SKUs with a prefix match the responses. It also runs a stock
+// reconciliation on a sample of these SKUs.
 func (m *machines) checkBooks(prefix string) {
-	m.must(m.await(m.Context(), func(ctx context.Context) error { // units may still be on their way between shards
+	// Retry the check, because units may still be in transit between shards.
+	m.must(m.await(m.Context(), func(ctx context.Context) error {
 		levels, err := m.stockLevels(ctx, prefix)
 		if err != nil || len(levels) == 0 {
 			return errors.Join(err, errAnswer)
@@ -166,7 +170,8 @@ func (m *machines) checkBooks(prefix string) {
 			}
 		}
 		if p := m.promised[prefix]; held < p.sure || held > p.sure+p.unknown {
-			return fmt.Errorf("the books are wrong: %d units of %s… are held, %d were promised, and of %d it is unknown", held, prefix, p.sure, p.unknown)
+			return fmt.Errorf("%d units of %s… are reserved, want the %d acknowledged units and up to %d with an unknown outcome",
+				held, prefix, p.sure, p.unknown)
 		}
 		return nil
 	}))

@@ -5,35 +5,34 @@ import (
 	"errors"
 )
 
-// Outcome is the answer to a client.
+// Outcome is the result of a request that got a response.
 type Outcome uint8
 
-// The outcomes of an answered request. Without an answer there is an error.
+// These constants are the outcomes. A request that gets no response returns an error instead.
 const (
 	Sold Outcome = iota
 	SoldOut
-	Busy // refused for now, because of concurrent requests
+	Busy // temporarily rejected because of contention
 )
 
 // Peer is one way to reserve units. Its methods are safe for concurrent use.
 type Peer interface {
-	// Stock starts again with the given number of units.
+	// ResetStock starts a new sale with the given number of units.
 	Stock(ctx context.Context, units int) error
-	// Reserve takes a unit for an order. A client that does not know the outcome
-	// may send the same order again; a peer that can't recognize it takes
-	// another unit.
+	// Reserve reserves one unit for an order. A client that does not know the outcome may send the same order
+	// again. A peer that cannot recognize the retry then reserves a second unit.
 	Reserve(ctx context.Context, order string) (Outcome, error)
-	// Count returns the final state.
+	// ReadState returns the available units and the stored orders.
 	Count(ctx context.Context) (Count, error)
 }
 
-// Count is the state of a peer's storage after a sale, in units.
+// StockState is the content of a peer's storage after a sale.
 type Count struct {
-	Left   int            // for sale
-	Orders map[string]int // units by order; nil if the peer does not know them
+	Left   int            // The available units.
+	Orders map[string]int // The units of each order. It is nil if the peer stores no orders.
 }
 
-// Kind is a peer with the servers that it needs.
+// Kind describes a peer and the servers that it needs.
 type Kind struct {
 	Name  string
 	About string // one sentence
@@ -41,7 +40,7 @@ type Kind struct {
 	needs server
 }
 
-// Kinds lists all peers in the order of the table.
+// Kinds returns all peers, in the order in which the results list them.
 func Kinds() []Kind {
 	return []Kind{
 		{"pg-update", "PostgreSQL: conditional UPDATE of one row, with no order row", openUpdate, postgres},
@@ -62,5 +61,5 @@ func Kinds() []Kind {
 	}
 }
 
-// errAnswer is an unexpected answer.
+// errUnexpectedResponse means that a server sent a response that the peer cannot interpret.
 var errAnswer = errors.New("unexpected response from the server")

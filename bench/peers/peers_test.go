@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// servers starts what a peer needs.
+// startTestServers starts the given servers, and stops them when the test ends.
 func servers(t testing.TB, which server) *Servers {
 	t.Helper()
 	s, err := StartServers(context.Background(), which)
@@ -22,7 +22,7 @@ func servers(t testing.TB, which server) *Servers {
 	return s
 }
 
-// open starts a peer with its servers.
+// openPeer starts a peer and its servers.
 func open(t testing.TB, k Kind) Peer {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -35,13 +35,13 @@ func open(t testing.TB, k Kind) Peer {
 	return p
 }
 
-// crash is a sale in which clients die in the middle.
+// crashSale is a sale in which clients are killed during their requests.
 type crash struct {
-	sold, soldOut atomic.Int64 // orders by final answer
+	sold, soldOut atomic.Int64 // Orders by final outcome.
 	killed        atomic.Int64
 
 	mu  sync.Mutex
-	has map[string]bool // orders that got a unit according to their answer
+	has map[string]bool // The orders whose response was Sold.
 }
 
 const (
@@ -51,9 +51,9 @@ const (
 	crashTries   = 20
 )
 
-// TestCrash sells 400 units to 800 orders. Clients are killed at random times and restart
-// with the same order until they get an answer, like a user who presses the button again.
-// It shows the result for each peer, and only asserts that the peers in right are correct.
+// TestCrash sells 400 units to 800 orders. Clients are killed at random times and retry the same order until they
+// get a response, like a user who presses the button again. The test logs the result of every peer, but asserts
+// correctness only for those in crashSafePeers.
 func TestCrash(t *testing.T) {
 	var table strings.Builder
 	fmt.Fprintf(&table, "%-24s %11s %9s %9s %10s %6s %9s\n", "peer", "interrupted", "accepted", "oversold", "duplicated", "lost", "stranded")
@@ -68,14 +68,14 @@ func TestCrash(t *testing.T) {
 			f := c.findings(t, p)
 			fmt.Fprintf(&table, "%-24s %11d %9d %9s %10s %6s %9s\n", k.Name, c.killed.Load(), f.sold, f.over, f.twice, f.lost, f.leaked)
 			if right[k.Name] && (f.over != "0" || f.twice != "0" || f.lost != "0" || f.leaked != "0") {
-				t.Errorf("%+v: the peer is not in its best form", f)
+				t.Errorf("got %+v, want no oversold, duplicated, lost or stranded units", f)
 			}
 		})
 	}
 	t.Logf("%d units, %d orders\n%s", crashStock, crashOrders, &table)
 }
 
-// right has the peers that handle such clients correctly.
+// crashSafePeers lists the peers that must handle killed clients correctly.
 var right = map[string]bool{
 	"pg-order": true, "pg-for-update": true, "pg-skip-locked": true, "pg-skip-locked-standby": true, "pg-cleanup": true,
 	"redis-lua": true, "redis-lua-wait": true, "queue": true, "etcd-txn": true, "etcd-txn-three": true, "stockade": true,
@@ -100,8 +100,8 @@ func (c *crash) sell(t *testing.T, p Peer) {
 	wait.Wait()
 }
 
-// buy repeats an order until it is answered. The end of the context kills the client with
-// its connection.
+// buyUntilResponse retries an order until it is sold or sold out. Ending the context of an attempt simulates
+// killing the client, because it closes the connection.
 func (c *crash) buy(t *testing.T, p Peer, order string, random *rand.Rand) {
 	for try := range crashTries {
 		life := time.Duration(random.Int64N(int64(20 * time.Millisecond)))
@@ -127,16 +127,16 @@ func (c *crash) buy(t *testing.T, p Peer, order string, random *rand.Rand) {
 		}
 		return
 	}
-	t.Errorf("%s got no answer in %d tries", order, crashTries)
+	t.Errorf("%s got no response in %d attempts", order, crashTries)
 }
 
-// findings are the errors of a peer; "?" if it does not record orders.
+// crashFindings counts the errors of a peer. A count is "?" if it needs orders and the peer stores none.
 type findings struct {
-	sold   int    // orders that got a unit according to their answer
-	over   string // number of these beyond the stock
+	sold   int    // orders whose response was Sold
+	over   string // sold orders beyond the stock
 	twice  string // orders with more than one unit
-	lost   string // orders that got a unit by their answer, but have none
-	leaked string // units neither for sale nor with an order
+	lost   string // orders whose response was Sold, but that have no unit
+	leaked string // units that are neither available nor part of an order
 }
 
 func (c *crash) findings(t *testing.T, p Peer) (f findings) {
@@ -146,10 +146,11 @@ func (c *crash) findings(t *testing.T, p Peer) (f findings) {
 	taken := crashStock - count.Left
 	f.over = fmt.Sprint(max(0, f.sold-crashStock))
 	if count.Orders == nil {
-		f.twice, f.lost, f.leaked = "?", "?", fmt.Sprint(max(0, taken-f.sold))
+		f.twice, f.lost = "?", "?"
+		f.leaked = fmt.Sprint(max(0, taken-f.sold))
 		return f
 	}
-	twice, lost, held := 0, 0, 0
+	var twice, lost, held int
 	for _, units := range count.Orders {
 		held += units
 		if units > 1 {
@@ -161,12 +162,14 @@ func (c *crash) findings(t *testing.T, p Peer) (f findings) {
 			lost++
 		}
 	}
-	f.twice, f.lost, f.leaked = fmt.Sprint(twice), fmt.Sprint(lost), fmt.Sprint(max(0, taken-held))
+	f.twice = fmt.Sprint(twice)
+	f.lost = fmt.Sprint(lost)
+	f.leaked = fmt.Sprint(max(0, taken-held))
 	return f
 }
 
-// settled counts until nothing changes any more: the server may still process requests of
-// killed clients.
+// awaitStableState polls a peer's state until it has not changed for a second, because the server may still be
+// processing the requests of killed clients.
 func settled(t *testing.T, p Peer) Count {
 	t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)
@@ -178,7 +181,8 @@ func settled(t *testing.T, p Peer) Count {
 			t.Fatal(err)
 		}
 		if count.Left == last.Left && len(count.Orders) == len(last.Orders) {
-			if same++; same == 10 {
+			same++
+			if same == 10 {
 				return count
 			}
 		} else {

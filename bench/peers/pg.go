@@ -13,15 +13,15 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// pgConns limits the connections of a peer; it is the largest number of callers in any run.
+// pgMaxConns limits the connections of a peer. It equals the largest number of callers in any run.
 const pgConns = 256
 
-// pg is shared by all peers on PostgreSQL: one row of stock, and orders.
+// pgBase implements what all PostgreSQL peers share: one row of stock, and a table of orders.
 type pg struct {
 	db *pgxpool.Pool
 }
 
-// schema resets the database. Peers that record orders write a row for each.
+// resetSchemaSQL recreates all tables. Peers that store orders write one row for each.
 const schema = `
 DROP TABLE IF EXISTS stock, orders, units CASCADE;
 CREATE TABLE stock (sku text PRIMARY KEY, available int NOT NULL CHECK (available >= 0));
@@ -74,13 +74,13 @@ func (p *pg) orders(ctx context.Context, query string) (map[string]int, error) {
 	return orders, err
 }
 
-// unique reports whether a statement failed because the order exists already.
+// isUniqueViolation reports whether a statement failed because the order already exists.
 func unique(err error) bool {
 	var e *pgconn.PgError
 	return errors.As(err, &e) && e.Code == "23505"
 }
 
-// pgUpdate is only a conditional UPDATE.
+// pgUpdate reserves with a conditional UPDATE, and stores no order.
 type pgUpdate struct{ *pg }
 
 func openUpdate(ctx context.Context, s *Servers) (Peer, error) {
@@ -119,16 +119,16 @@ const takeWithOrder = `
 WITH taken AS (UPDATE stock SET available = available - 1 WHERE sku = 's' AND available >= 1 RETURNING 1)
 INSERT INTO orders (key, status, expires) SELECT $1, 'held', now() + interval '10 minutes' FROM taken`
 
-// Reserve implements Peer. If the order exists, the statement fails with its UPDATE.
+// Reserve implements Peer. If the order already exists, the INSERT fails and the UPDATE is rolled back with it.
 func (p *pgOrder) Reserve(ctx context.Context, order string) (Outcome, error) {
 	return p.take(ctx, order, takeWithOrder, ordered)
 }
 
-// ordered reports whether an order was served.
+// countOrderSQL counts the orders that have a given key.
 const ordered = `SELECT count(*) FROM orders WHERE key = $1`
 
-// take runs a statement that takes a unit for an order if there is one, and fails if the
-// order has one already.
+// reserveWithStatement runs a statement that reserves a unit for an order. The statement must change no row if the
+// SKU is sold out, and must violate a unique constraint if the order already has a unit.
 func (p *pg) take(ctx context.Context, order, statement, served string) (Outcome, error) {
 	tag, err := p.db.Exec(ctx, statement, order)
 	switch {
@@ -142,7 +142,8 @@ func (p *pg) take(ctx context.Context, order, statement, served string) (Outcome
 	return p.again(ctx, order, served)
 }
 
-// again distinguishes an order that was served before from one that came too late.
+// outcomeWhenOutOfStock returns Sold if an earlier attempt has already reserved a unit for the order, and SoldOut
+// otherwise.
 func (p *pg) again(ctx context.Context, order, served string) (Outcome, error) {
 	var n int
 	if err := p.db.QueryRow(ctx, served, order).Scan(&n); err != nil {
@@ -154,7 +155,7 @@ func (p *pg) again(ctx context.Context, order, served string) (Outcome, error) {
 	return SoldOut, nil
 }
 
-// pgForUpdate locks the row, reads it, and writes.
+// pgForUpdate locks the stock row with SELECT FOR UPDATE, and then writes the stock and the order.
 type pgForUpdate struct{ *pg }
 
 func openForUpdate(ctx context.Context, s *Servers) (Peer, error) {
@@ -189,7 +190,7 @@ func (p *pgForUpdate) Reserve(ctx context.Context, order string) (Outcome, error
 	return 0, err
 }
 
-// pgSkipLocked has a row for each unit.
+// pgSkipLocked has a row for each unit, and takes one with FOR UPDATE SKIP LOCKED.
 type pgSkipLocked struct{ *pg }
 
 func openSkipLocked(ctx context.Context, s *Servers) (Peer, error) {
@@ -222,15 +223,14 @@ func (p *pgSkipLocked) Count(ctx context.Context) (c Count, err error) {
 	return c, err
 }
 
-// pgCleanUp is pgOrder with holds that expire: a job marks them as expired and returns
-// their units.
+// pgCleanUp is like pgOrder, but has a background job that marks expired reservations and releases their units.
 type pgCleanUp struct {
 	*pgOrder
 	once sync.Once
 	ctx  context.Context
 }
 
-// cleanUpEvery is the interval of the job, and so how late a hold may expire.
+// cleanUpInterval is the interval of the expiry job, and therefore how late a reservation may be released.
 const cleanUpEvery = time.Second
 
 func openCleanUp(ctx context.Context, s *Servers) (Peer, error) {
@@ -250,7 +250,7 @@ func (p *pgCleanUp) job() {
 	for p.ctx.Err() == nil {
 		_, _ = p.db.Exec(p.ctx, `
 WITH ended AS (UPDATE orders SET status = 'expired' WHERE status = 'held' AND expires < now() RETURNING 1)
-UPDATE stock SET available = available + (SELECT count(*) FROM ended) WHERE sku = 's' AND EXISTS (SELECT 1 FROM ended)`) // the job is repeated
+UPDATE stock SET available = available + (SELECT count(*) FROM ended) WHERE sku = 's' AND EXISTS (SELECT 1 FROM ended)`) // The next run retries after an error.
 		select {
 		case <-tick.C:
 		case <-p.ctx.Done():
@@ -258,7 +258,7 @@ UPDATE stock SET available = available + (SELECT count(*) FROM ended) WHERE sku 
 	}
 }
 
-// number parses a count.
+// parseCount parses a number of units from a server's response.
 func number(text string) (int, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil {

@@ -7,19 +7,21 @@ import (
 	"strings"
 )
 
-// Measures of the picture, in pixels.
+// These constants define the layout of the chart, in pixels.
 const (
 	panelWidth, panelGap = 240.0, 36.0
 	plotLeft             = 60.0
 	plotTop, plotBottom  = 84.0, 304.0
 )
 
-// picture draws the sales of a build as SVG: a panel for each load, all on one scale.
+// drawChart draws the throughput of a build as SVG, with one panel per workload and the same scale for all panels.
 func (g growth) picture(of build) string {
 	most := 0.0
 	for t, y := range g {
 		if t.build == of {
-			most = max(most, slices.Max(y.sales), g[trial{layout{of, sizes[0], t.sharded}, t.demand}].sales.median()*float64(t.nodes)/float64(sizes[0]))
+			smallest := g[trial{layout{of, sizes[0], t.sharded}, t.demand}]
+			linearScaling := smallest.sales.median() * float64(t.nodes) / float64(sizes[0])
+			most = max(most, slices.Max(y.sales), linearScaling)
 		}
 	}
 	step := gridStep(most)
@@ -75,7 +77,7 @@ func (g growth) picture(of build) string {
 	return svg.String()
 }
 
-// gridStep is a round distance for at most six lines up to a value.
+// gridStep returns a round distance between grid lines, so that at most six steps reach maxValue.
 func gridStep(most float64) float64 {
 	for unit := 1.0; ; unit *= 10 {
 		for _, n := range []float64{1, 2, 5} {

@@ -8,19 +8,20 @@ import (
 	"time"
 )
 
-// protocol is a request, and how to read its answer.
+// requestTemplate is the text of a request with placeholders, and the parser for its response.
 type protocol struct {
-	text     string // the request, with order in place of each reservation's key, and article of a SKU's number
-	keys     []int  // where the keys are
-	articles []int  // and the numbers
-	pick     picker // chooses the SKUs, if the request has any numbers
+	text     string // The request, with keyPlaceholder and skuPlaceholder.
+	keys     []int  // The offset of each keyPlaceholder.
+	articles []int  // The offset of each skuPlaceholder.
+	pick     picker // Chooses the SKUs, if the request has SKU placeholders.
 	reply    reply
 }
 
-// reply returns whether an answer is complete, and how many reservations succeeded.
+// responseParser reports whether a response is complete, and how many reservations succeeded.
 type reply func(answer []byte) (done bool, made int)
 
-// order is the placeholder for a unique number, article for that of a SKU of the catalogue.
+// keyPlaceholder stands for a unique idempotency key, and skuPlaceholder for the number of a SKU in a catalog. Each
+// is as long as the digits that replace it.
 const (
 	order   = "<order in 19 digits"
 	article = "<5 d>"
@@ -30,14 +31,14 @@ func newProtocol(text string, r reply) protocol {
 	return protocol{text: text, keys: places(text, order), articles: places(text, article), reply: r}
 }
 
-// withHeader returns a copy of an HTTP protocol whose request has one more header line.
+// withHeader returns a copy of an HTTP request template that has one more header line.
 func (p protocol) withHeader(line string) protocol {
 	extended := newProtocol(strings.Replace(p.text, "\r\n\r\n", "\r\n"+line+"\r\n\r\n", 1), p.reply)
 	extended.pick = p.pick
 	return extended
 }
 
-// places tells where a placeholder is.
+// offsetsOf returns the offsets of all occurrences of a placeholder in text.
 func places(text, of string) (all []int) {
 	for at := 0; ; at += len(of) {
 		i := strings.Index(text[at:], of)
@@ -49,7 +50,8 @@ func places(text, of string) (all []int) {
 	}
 }
 
-// request appends a request whose reservations have the numbers from n on.
+// render writes a request into b, replacing its content. The idempotency keys are consecutive numbers that start at
+// n.
 func (p *protocol) request(b []byte, n int64) []byte {
 	b = append(b[:0], p.text...)
 	for i, at := range p.keys {
@@ -65,7 +67,7 @@ func (p *protocol) request(b []byte, n int64) []byte {
 	return b
 }
 
-// Requests to Stockade.
+// These variables are the HTTP requests of the benchmarks.
 var (
 	reserve = post("", "Idempotency-Key: "+order+"\r\n", `{"sku":"demo","quantity":1,"ttl_seconds":3600}`, "HTTP/1.1 201")
 	shown   = get("/v1/skus/demo/availability")
@@ -75,8 +77,8 @@ var (
 		`{"idempotency_key":"`+order+`","sku":"demo","quantity":1,"ttl_seconds":3600}]}`, `"status":201`)
 )
 
-// post is a request to Stockade; its answer contains wanted once per successful
-// reservation.
+// postTemplate returns a reserve request to Stockade. Its response must contain successMarker once for each
+// successful reservation.
 func post(path, header, body, wanted string) protocol {
 	return http1(fmt.Sprintf("POST /v1/reservations%s HTTP/1.1\r\nHost: bench\r\nContent-Type: application/json\r\nContent-Length: %d\r\n%s\r\n%s",
 		path, len(body), header, body), wanted)
@@ -99,8 +101,8 @@ func http1(text, wanted string) protocol {
 	})
 }
 
-// scripts calls reserveScript n times. If replicated, a replica must have synced the
-// writes.
+// redisScriptTemplate returns a Redis pipeline that calls reserveScript n times. If replicated is true, the
+// pipeline then waits until a replica has acknowledged the writes.
 func scripts(n int, replicated bool) protocol {
 	text := strings.Repeat(fmt.Sprintf("*5\r\n$7\r\nEVALSHA\r\n$40\r\n%s\r\n$1\r\n0\r\n$%d\r\n%s\r\n$13\r\n%d\r\n",
 		reserveScript.Hash(), len(order), order, time.Now().UnixMilli()), n)

@@ -11,12 +11,12 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// rd is shared by all peers on Redis.
+// redisBase implements what all Redis peers share.
 type rd struct {
 	db *redis.Client
 }
 
-// redisConns limits the connections of a peer, like pgConns.
+// redisMaxConns limits the connections of a peer. It equals the largest number of callers in any run.
 const redisConns = 256
 
 func openRedis(s *Servers) *rd {
@@ -37,13 +37,14 @@ func (p *rd) Stock(ctx context.Context, units int) error {
 	return p.db.Set(ctx, "stock", units, 0).Err()
 }
 
-// Count implements Peer. Each order has a key.
+// Count implements Peer. Each order is stored as one Redis key.
 func (p *rd) Count(ctx context.Context) (c Count, err error) {
 	text, err := p.db.Get(ctx, "stock").Result()
 	if err != nil {
 		return c, err
 	}
-	if c.Left, err = number(text); err != nil {
+	c.Left, err = number(text)
+	if err != nil {
 		return c, err
 	}
 	c.Orders = make(map[string]int)
@@ -54,7 +55,7 @@ func (p *rd) Count(ctx context.Context) (c Count, err error) {
 	return c, keys.Err()
 }
 
-// redisDecr decrements and, if the result is negative, increments again.
+// redisDecr decrements the stock, and increments it again if the result is negative.
 type redisDecr struct{ *rd }
 
 func openDecr(_ context.Context, s *Servers) (Peer, error) { return &redisDecr{openRedis(s)}, nil }
@@ -71,10 +72,10 @@ func (p *redisDecr) Reserve(ctx context.Context, order string) (Outcome, error) 
 	return Sold, p.db.Set(ctx, "order:"+order, 1, 0).Err()
 }
 
-// redisLua does everything in one script.
+// redisLua reserves atomically with one Lua script.
 type redisLua struct {
 	*rd
-	replicas int // replicas that must have synced a write
+	replicas int // The number of replicas that must acknowledge a write.
 }
 
 func openLua(ctx context.Context, s *Servers) (Peer, error) {
@@ -87,9 +88,9 @@ func openLuaWait(ctx context.Context, s *Servers) (Peer, error) {
 	return p, reserveScript.Load(ctx, p.db).Err()
 }
 
-// reserveScript holds a unit for an order. It returns -1 if sold out, and 0 if the order
-// has its unit already. The score of a hold is its expiry; later calls release expired
-// ones.
+// reserveScript reserves a unit for an order and returns 1. It returns -1 if the SKU is sold out, and 0 if the
+// order already has its unit. Reservations are in a sorted set by expiry time, and each call releases some that
+// have expired.
 var reserveScript = redis.NewScript(`
 local now = tonumber(ARGV[2])
 for _, key in ipairs(redis.call('ZRANGEBYSCORE', 'holds', '-inf', now, 'LIMIT', 0, 10)) do
@@ -104,8 +105,8 @@ redis.call('SET', 'order:' .. ARGV[1], 1)
 redis.call('ZADD', 'holds', now + 600000, ARGV[1])
 return 1`)
 
-// Reserve implements Peer. An order that has its unit already waits for the replicas too:
-// the client that took it may have died before its own WAIT.
+// Reserve implements Peer. A retry of an order that already has its unit also waits for the replicas, because the
+// first attempt may have been killed before its own WAIT.
 func (p *redisLua) Reserve(ctx context.Context, order string) (Outcome, error) {
 	pipe := p.db.Pipeline() // WAIT covers earlier writes on the same connection
 	unit := reserveScript.EvalSha(ctx, pipe, nil, order, time.Now().UnixMilli())
@@ -121,7 +122,7 @@ func (p *redisLua) Reserve(ctx context.Context, order string) (Outcome, error) {
 	return Sold, nil
 }
 
-// redisSetNX marks the order first, then decrements.
+// redisSetNX marks the order with SET NX, and then decrements the stock.
 type redisSetNX struct{ *rd }
 
 func openSetNX(_ context.Context, s *Servers) (Peer, error) { return &redisSetNX{openRedis(s)}, nil }
@@ -142,7 +143,7 @@ func (p *redisSetNX) Reserve(ctx context.Context, order string) (Outcome, error)
 	return Sold, nil
 }
 
-// redisLock takes a lock, reads and writes.
+// redisLock reads and writes the stock while it holds a lock in Redis.
 type redisLock struct{ *rd }
 
 func openLock(_ context.Context, s *Servers) (Peer, error) { return &redisLock{openRedis(s)}, nil }
@@ -152,7 +153,7 @@ const (
 	lockTries = 200
 )
 
-// unlockScript releases a lock if it is still ours.
+// unlockScript releases the lock if the caller still owns it.
 var unlockScript = redis.NewScript(`if redis.call('GET', 'lock') == ARGV[1] then return redis.call('DEL', 'lock') end return 0`)
 
 // Reserve implements Peer.
@@ -197,7 +198,7 @@ func (p *redisLock) locked(ctx context.Context, order string) (Outcome, error) {
 	return Sold, p.db.Set(ctx, "order:"+order, 1, 0).Err()
 }
 
-// queue has one consumer that processes a stream.
+// queuePeer adds orders to a Redis stream, from which a single consumer writes them to PostgreSQL.
 type queue struct {
 	*rd
 	store *pg
@@ -218,11 +219,11 @@ func (p *queue) Stock(ctx context.Context, units int) error {
 // Count implements Peer.
 func (p *queue) Count(ctx context.Context) (Count, error) { return p.store.Count(ctx) }
 
-// queueBatch is how many orders the consumer writes in one transaction.
+// queueBatchSize is the maximum number of orders that the consumer writes in one transaction.
 const queueBatch = 256
 
-// Reserve implements Peer. It adds the order to the stream, and waits for the answer on a
-// list of its own.
+// Reserve implements Peer. It adds the order to the stream, and waits for the response on a Redis list for that
+// order.
 func (p *queue) Reserve(ctx context.Context, order string) (Outcome, error) {
 	p.once.Do(func() { go p.consume() })
 	if err := p.db.XAdd(ctx, &redis.XAddArgs{Stream: "queue", Values: []string{"order", order}}).Err(); err != nil {
@@ -243,7 +244,8 @@ func (p *queue) Reserve(ctx context.Context, order string) (Outcome, error) {
 // consume processes the stream in order until the peer is closed.
 func (p *queue) consume() {
 	for last := "0"; p.ctx.Err() == nil; {
-		got, err := p.db.XRead(p.ctx, &redis.XReadArgs{Streams: []string{"queue", last}, Count: queueBatch, Block: time.Second}).Result()
+		args := &redis.XReadArgs{Streams: []string{"queue", last}, Count: queueBatch, Block: time.Second}
+		got, err := p.db.XRead(p.ctx, args).Result()
 		if err != nil || len(got) == 0 {
 			continue // the stream is empty or does not exist yet
 		}
@@ -259,7 +261,7 @@ func (p *queue) consume() {
 	}
 }
 
-// serve writes a batch of orders in one transaction.
+// writeOrders writes a batch of orders in one transaction, and returns the response to each order.
 func (p *queue) serve(messages []redis.XMessage) (map[string]string, error) {
 	answers := make(map[string]string)
 	tx, err := p.store.db.Begin(p.ctx)
@@ -291,9 +293,9 @@ UPDATE stock SET available = available - 1 WHERE sku = 's' AND EXISTS (SELECT 1 
 	return answers, tx.Commit(p.ctx)
 }
 
-// tell answers the waiting clients. Unread answers expire.
+// sendResponses sends the responses to the waiting clients. A response that is not read expires after a minute.
 func (p *queue) tell(answers map[string]string) {
-	_, _ = p.db.Pipelined(p.ctx, func(pipe redis.Pipeliner) error { // clients without an answer retry
+	_, _ = p.db.Pipelined(p.ctx, func(pipe redis.Pipeliner) error { // A client that gets no response retries.
 		for order, answer := range answers {
 			pipe.RPush(p.ctx, "answer:"+order, answer)
 			pipe.Expire(p.ctx, "answer:"+order, time.Minute)

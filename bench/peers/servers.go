@@ -21,20 +21,20 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// server is a set of servers.
+// serverSet is a bit set that selects the servers to start.
 type server uint8
 
 const (
 	postgres server = 1 << iota
 	redisServer
-	valkey // in the place of Redis
+	valkey // Valkey replaces Redis.
 	etcd
 	stockadeCluster
-	replicated // enough of each server to lose no acknowledged order if one fails
+	replicated // Adds replicas, so that one failure loses no acknowledged order.
 )
 
-// Servers are the real servers for peers, on loopback, with data in a temporary directory.
-// Each syncs its log before it answers.
+// Servers manages the real servers for the peers. They listen on loopback and keep their data in a temporary
+// directory. Each server fsyncs its log before it responds.
 type Servers struct {
 	dir       string
 	processes []*process
@@ -71,7 +71,13 @@ func StartServers(ctx context.Context, which server) (*Servers, error) {
 	for _, kind := range []struct {
 		is    server
 		start func(context.Context, bool) error
-	}{{postgres, s.startPostgres}, {redisServer, s.startRedis}, {valkey, s.startValkey}, {etcd, s.startEtcd}, {stockadeCluster, s.startStockade}} {
+	}{
+		{postgres, s.startPostgres},
+		{redisServer, s.startRedis},
+		{valkey, s.startValkey},
+		{etcd, s.startEtcd},
+		{stockadeCluster, s.startStockade},
+	} {
 		if which&kind.is != 0 && err == nil {
 			err = kind.start(ctx, which&replicated != 0)
 		}
@@ -86,7 +92,7 @@ func StartServers(ctx context.Context, which server) (*Servers, error) {
 // Close stops the servers and removes their data.
 func (s *Servers) Close() {
 	for _, p := range s.processes {
-		_ = p.cmd.Process.Signal(syscall.SIGINT) // it may have ended
+		_ = p.cmd.Process.Signal(syscall.SIGINT) // The process may have ended already.
 	}
 	for _, p := range s.processes {
 		select {
@@ -96,15 +102,16 @@ func (s *Servers) Close() {
 			<-p.done
 		}
 	}
-	_ = os.RemoveAll(s.dir) // a temporary directory
+	_ = os.RemoveAll(s.dir)
 }
 
-// Ports are below those that Linux gives to outgoing connections: a load leaves thousands of these behind.
+// The servers use ports below Linux's ephemeral range, because a load leaves thousands of ephemeral ports in use.
 const firstPort, portPairs = 24000, 500
 
 var pairsTried atomic.Int32
 
-// freePorts returns free ports as texts. The port above each is free too, for a node gossips there.
+// freePorts returns n free ports as strings. The port after each one is free too, because a node uses it for
+// gossip.
 func freePorts(n int) (ports []string, err error) {
 	free := func(port int) error {
 		l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
@@ -125,7 +132,7 @@ func freePorts(n int) (ports []string, err error) {
 	return ports, nil
 }
 
-// start starts a process, which ends with this one.
+// startProcess starts a process that is interrupted when the current process ends. Its output goes to a log file.
 func (s *Servers) start(name string, cmd *exec.Cmd) error {
 	p := &process{cmd: cmd, done: make(chan struct{}), log: filepath.Join(s.dir, name+".log")}
 	file, err := os.Create(p.log)
@@ -143,13 +150,13 @@ func (s *Servers) start(name string, cmd *exec.Cmd) error {
 	}
 	s.processes = append(s.processes, p)
 	go func() {
-		_ = cmd.Wait() // await shows the log
+		_ = cmd.Wait() // await reports the exit, with the log.
 		close(p.done)
 	}()
 	return nil
 }
 
-// await waits until ready returns nil.
+// await polls ready until it returns nil. It returns an error if a server exits or startTimeout passes.
 func (s *Servers) await(ctx context.Context, ready func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, startPatience)
 	defer cancel()
@@ -161,7 +168,7 @@ func (s *Servers) await(ctx context.Context, ready func(context.Context) error) 
 		if err == nil {
 			return nil
 		}
-		if why == nil || ctx.Err() == nil { // an attempt that the deadline cuts off says nothing
+		if why == nil || ctx.Err() == nil { // Keep the earlier error if the deadline cut off this attempt.
 			why = err
 		}
 		for _, p := range s.processes {
@@ -180,7 +187,7 @@ func (s *Servers) await(ctx context.Context, ready func(context.Context) error) 
 	}
 }
 
-// healthy returns a check for await: all URLs must answer with success.
+// healthCheck returns a check for await that succeeds if all URLs respond with a 2xx status.
 func (s *Servers) healthy(urls ...string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for _, url := range urls {
@@ -192,7 +199,8 @@ func (s *Servers) healthy(urls ...string) func(context.Context) error {
 			if err != nil {
 				return err
 			}
-			if res.Body.Close(); res.StatusCode/100 != 2 {
+			res.Body.Close()
+			if res.StatusCode/100 != 2 {
 				return fmt.Errorf("%s: %s", url, res.Status)
 			}
 		}
@@ -208,8 +216,8 @@ func (s *Servers) startValkey(ctx context.Context, replicas bool) error {
 	return s.startLikeRedis(ctx, "valkey", replicas)
 }
 
-// startLikeRedis starts Redis or Valkey from where install.sh puts them. It syncs its file before each answer. Replicas do so
-// before they acknowledge a write.
+// startRedisCompatible starts Redis or Valkey from the directory that install.sh uses. The primary fsyncs its
+// append-only file before each response, and the replicas do so before they acknowledge a write.
 func (s *Servers) startLikeRedis(ctx context.Context, name string, replicas bool) error {
 	program := filepath.Join("..", "..", "bin", name, "bin", name+"-server")
 	ports, err := freePorts(3)
@@ -278,8 +286,7 @@ func (s *Servers) startEtcd(ctx context.Context, members bool) error {
 	return s.await(ctx, s.healthy(health...))
 }
 
-// startPostgres starts PostgreSQL. With a standby, each commit waits until that has synced
-// it too.
+// startPostgres starts PostgreSQL. With a standby, each commit waits until the standby has fsynced it too.
 func (s *Servers) startPostgres(ctx context.Context, standby bool) error {
 	bins, err := filepath.Glob("/usr/lib/postgresql/*/bin")
 	if err != nil || len(bins) == 0 {
@@ -321,8 +328,9 @@ func (s *Servers) startPostgres(ctx context.Context, standby bool) error {
 	return nil
 }
 
-// postgresHome makes PostgreSQL's directory. PostgreSQL refuses to run as root; then the
-// directory belongs to the user of Debian's package.
+// createPostgresDir creates PostgreSQL's directory, and returns the user that PostgreSQL must run as. PostgreSQL
+// does not run as root, so root gives the directory to the user "postgres" of Debian's package. For any other
+// caller, runAs is nil.
 func (s *Servers) postgresHome() (dir string, as *syscall.Credential, err error) {
 	dir = filepath.Join(s.dir, "postgres")
 	if err := os.Mkdir(dir, 0o700); err != nil || os.Getuid() != 0 {
@@ -337,7 +345,7 @@ func (s *Servers) postgresHome() (dir string, as *syscall.Credential, err error)
 	return dir, &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}, errors.Join(err1, err2, os.Chown(dir, uid, gid))
 }
 
-// standbys returns a check for await: PostgreSQL answers, and has the given number of
+// standbyCheck returns a check for await that succeeds if PostgreSQL responds and has the given number of
 // synchronous standbys.
 func (s *Servers) standbys(want int) func(context.Context) error {
 	return func(ctx context.Context) error {

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// The size of the ordinary catalog, and the units of each of its SKUs.
+// These constants are the size of the ordinary catalog, and the units of each of its SKUs.
 const (
 	catalogue      = 20_000
 	catalogueUnits = 30

@@ -35,7 +35,9 @@ func (s *Servers) startNodes(ctx context.Context, program string, nodes int, arg
 	for i := range addrs {
 		addrs[i] = "127.0.0.1:" + addrs[i]
 	}
-	peer, data, admin := addrs[:nodes], addrs[nodes:2*nodes], addrs[2*nodes:]
+	peer := addrs[:nodes]
+	data := addrs[nodes : 2*nodes]
+	admin := addrs[2*nodes:]
 	scheme := "http://"
 	if s.certs != nil {
 		scheme = "https://"
@@ -129,10 +131,11 @@ type stockadePeer struct {
 	servers  *Servers
 	client   *http.Client
 	requests atomic.Uint64 // selects the next node
-	sale     atomic.Int64  // number of calls to Stock, each of which creates a new SKU
+	sale     atomic.Int64  // number of sales so far, each of which has its own SKU
 }
 
-// stockadeConns is the number of idle connections kept to each node. Like pgConns, it is the largest number of callers.
+// stockadeIdleConns is the number of idle connections kept to each node. It equals the largest number of callers in
+// any run.
 const stockadeConns = 256
 
 func openStockade(ctx context.Context, s *Servers) (Peer, error) {
@@ -177,7 +180,7 @@ func (p *stockadePeer) Reserve(ctx context.Context, order string) (Outcome, erro
 	return 0, fmt.Errorf("%w: %d %s", errAnswer, status, body)
 }
 
-// connect opens a connection to a data port. Count cannot do that, because it uses the admin port.
+// connect opens a connection to a data port. ReadState cannot do that, because it uses the admin port.
 func (p *stockadePeer) connect(ctx context.Context) error {
 	_, _, err := send(ctx, p.client, http.MethodGet, p.nextNode()+"/v1/skus/"+p.sku()+"/availability", "", "")
 	return err

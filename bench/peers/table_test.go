@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// table has a row per figure, in the order of the first measurements.
+// resultTable has one row per measurement, in the order in which they were first recorded.
 type table struct{ rows []*row }
 
 type row struct {
@@ -15,7 +15,7 @@ type row struct {
 	values sample
 }
 
-// sample has a value from each round.
+// samples contains the value of a measurement in each round.
 type sample []float64
 
 func (s sample) median() float64 {
@@ -23,12 +23,12 @@ func (s sample) median() float64 {
 	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
 }
 
-// String shows the median, the least and the most.
+// String formats the median, the minimum and the maximum.
 func (s sample) String() string {
 	return fmt.Sprintf("%s (%s..%s)", figure(s.median()), figure(slices.Min(s)), figure(slices.Max(s)))
 }
 
-// target is the target of a figure; the zero value is none.
+// target is the bound that a measurement should meet. The zero value means that there is no target.
 type target struct {
 	bound string
 	value float64
@@ -53,17 +53,18 @@ func (t target) met(values sample) bool {
 	return slices.Max(values) == 0
 }
 
-// note adds a figure to a row; the name is formatted.
+// record adds a value to the row with the formatted name, and creates the row if necessary.
 func (t *table) note(target target, v float64, format string, args ...any) {
 	name := fmt.Sprintf(format, args...)
 	i := slices.IndexFunc(t.rows, func(r *row) bool { return r.name == name })
 	if i < 0 {
-		i, t.rows = len(t.rows), append(t.rows, &row{name: name, target: target})
+		i = len(t.rows)
+		t.rows = append(t.rows, &row{name: name, target: target})
 	}
 	t.rows[i].values = append(t.rows[i].values, v)
 }
 
-// String shows medians with their spread in Markdown, in one table for those with a target and one for the others.
+// String formats the rows as two Markdown tables: the measurements that have a target, and the others.
 func (t *table) String() string {
 	var with, without strings.Builder
 	for _, r := range t.rows {
@@ -88,7 +89,7 @@ func (t *table) String() string {
 	return strings.Join(tables, "\n")
 }
 
-// figure formats a value with three significant digits, or all before the point.
+// formatValue formats a value with three significant digits, but keeps all digits before the decimal point.
 func figure(v float64) string {
 	if v >= 100 {
 		return fmt.Sprintf("%.0f", v)

@@ -15,13 +15,13 @@ import (
 	"time"
 )
 
-// Settings of the comparison, by environment variables.
+// Environment variables can override the number of rounds and the duration of each measurement.
 var (
 	rounds = setting("TARGETS_ROUNDS", 5)
-	each   = time.Duration(setting("TARGETS_SECONDS", 3)) * time.Second // for one figure
+	each   = time.Duration(setting("TARGETS_SECONDS", 3)) * time.Second
 )
 
-// connections are the numbers of callers that single reservations are measured with.
+// connectionCounts lists the numbers of connections with which single reservations are measured.
 var connections = []int{64, 256}
 
 func setting(name string, otherwise int) int {
@@ -31,10 +31,10 @@ func setting(name string, otherwise int) int {
 	return otherwise
 }
 
-// TestTargets measures the ratios in docs/performance.md, each from two figures of the same
-// round, and prints them beside their targets. It asserts nothing: the figures are only
-// valid on an otherwise idle machine. Each server runs only while it is measured, since
-// clusters take processor time even when idle.
+// TestTargets measures the ratios in docs/performance.md, and prints them beside their targets. Each ratio is of
+// two measurements from the same round. A missed target does not fail the test, because the results are valid only
+// on an otherwise idle machine. Each server runs only while it is measured, because even an idle cluster uses CPU
+// time.
 func TestTargets(t *testing.T) {
 	b := newBench(t)
 	for _, part := range []struct {
@@ -69,19 +69,19 @@ func TestTargets(t *testing.T) {
 	b.print()
 }
 
-// TestRates measures all peers with clients in Go.
+// TestRates measures the throughput of all peers through their Go clients.
 func TestRates(t *testing.T) {
 	b := &bench{T: t, table: &table{}}
 	b.rates(connections)
 	b.print()
 }
 
-// bench measures parts of the table.
+// benchmark runs measurements and collects their results in a table.
 type bench struct {
 	*testing.T
 	*table
-	programs string  // their folder
-	builds   []build // this one first
+	programs string  // The directory of the built programs.
+	builds   []build // The build of this source tree comes first.
 	certs    *certificates
 }
 
@@ -89,13 +89,13 @@ func (b *bench) print() {
 	fmt.Printf("\n%d rounds, %v per measurement\n\n%s\n", rounds, each, b.table)
 }
 
-// build is a program of Stockade.
+// build is a Stockade binary to measure.
 type build struct {
 	program string
-	label   string // begins the names of its figures
+	label   string // The prefix of the names of its measurements.
 }
 
-// newBench builds the programs. TARGETS_BEFORE may name another build, which is measured beside this one.
+// newBenchmark builds the programs. TARGETS_BEFORE may name another Stockade binary, which is measured too.
 func newBench(t *testing.T) *bench {
 	b := &bench{T: t, table: &table{}, programs: t.TempDir()}
 	for _, cmd := range []*exec.Cmd{
@@ -103,7 +103,7 @@ func newBench(t *testing.T) *bench {
 		exec.Command("go", "build", "-o", b.programs, "./socketserver"),
 	} {
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("cannot build the programs: %v: %s", err, out)
 		}
 	}
 	b.builds = []build{{program: filepath.Join(b.programs, "stockade")}}
@@ -126,10 +126,10 @@ func (b *bench) must(err error) {
 	}
 }
 
-// load is something that can be measured for a while: it returns the successful requests a second.
+// measurement runs for the given duration and returns its result, which is usually successful requests per second.
 type load func(time.Duration) float64
 
-// load keeps connections to addr busy.
+// throughputMeasurement returns a measurement that keeps the given number of connections to addr busy.
 func (b *bench) load(p protocol, addr string, connections int) load {
 	return func(d time.Duration) float64 {
 		b.Helper()
@@ -139,11 +139,12 @@ func (b *bench) load(p protocol, addr string, connections int) load {
 	}
 }
 
-// turn is how long one load is measured before the next one is.
+// turnDuration is how long one measurement runs before interleave switches to the next.
 const turn = 500 * time.Millisecond
 
-// inTurns measures loads in turns, so that a machine with neighbours disturbs all alike.
-// The order is random, because the background work of one server can slow down the next.
+// interleave runs measurements in short turns and returns the mean result of each, so that noise on a shared
+// machine affects all of them alike. The order is random, because the background work of one server can slow down
+// the next.
 func (b *bench) inTurns(loads ...load) []float64 {
 	rates, turns := make([]float64, len(loads)), max(1, int(each/turn))
 	for range turns {
@@ -154,17 +155,20 @@ func (b *bench) inTurns(loads ...load) []float64 {
 	return rates
 }
 
-// shards compares 16 shards with one.
+// compareSixteenShards compares 16 active shards with one.
 func (b *bench) shards() {
 	many := b.cluster(b.builds[0], 3, 16)
 	defer many.Close()
 	many.settle()
 	rest := many.atRest()
 	many.warmUp(reserve)
-	before, entries, commands := many.processor(), many.metric("stockade_raft_batch_commands_count"), many.metric("stockade_raft_batch_commands_sum")
+	before := many.processor()
+	entries := many.metric("stockade_raft_batch_commands_count")
+	commands := many.metric("stockade_raft_batch_commands_sum")
 	b.load(reserve, many.addr, 64)(each)
 	used := (many.processor() - before).Seconds() * 1000
-	entries, commands = many.metric("stockade_raft_batch_commands_count")-entries, many.metric("stockade_raft_batch_commands_sum")-commands
+	entries = many.metric("stockade_raft_batch_commands_count") - entries
+	commands = many.metric("stockade_raft_batch_commands_sum") - commands
 	b.note(atMost(0.45), used/entries, "CPU time per log entry (16 active shards, 64 connections), ms")
 	b.note(none, commands/entries, "commands per log entry (16 active shards, 64 connections)")
 	b.note(atMost(40), rest, "CPU time of three idle nodes (16 active shards), ms/s")
@@ -177,14 +181,15 @@ func (b *bench) shards() {
 	})
 }
 
-// besidePeers starts Redis and Valkey, with replicas or without, for as long as f measures them.
+// withRedisAndValkey starts Redis and Valkey, with or without replicas, calls f with their addresses, and then
+// stops them.
 func (b *bench) besidePeers(replicas server, f func(redis, valkey string)) {
 	b.redis(redisServer|replicas, func(first string) {
 		b.redis(valkey|replicas, func(second string) { f(first, second) })
 	})
 }
 
-// unreplicated compares single reservations with Redis and Valkey without replicas.
+// compareUnreplicated compares single reservations with Redis and Valkey without replicas.
 func (b *bench) unreplicated() {
 	b.stockade(func(c *cluster) {
 		b.note(none, c.atRest(), "CPU time of three idle nodes, ms/s")
@@ -198,7 +203,7 @@ func (b *bench) unreplicated() {
 	})
 }
 
-// refusals compares refusals for lack of stock with a handler that does nothing.
+// compareRejections compares the rate of sold-out rejections with that of an HTTP handler that does nothing.
 func (b *bench) refusals() {
 	s := servers(b, 0)
 	defer s.Close()
@@ -217,7 +222,8 @@ func (b *bench) refusals() {
 	})
 }
 
-// batches compares batches with the pipelines of Redis and Valkey, all with 2,000 reservations in flight.
+// compareBatches compares batches with the pipelines of Redis and Valkey. Each system has about 2,000 reservations
+// in flight.
 func (b *bench) batches() {
 	b.stockade(func(c *cluster) {
 		c.warmUp(batch)
@@ -237,7 +243,7 @@ func (b *bench) batches() {
 	})
 }
 
-// overload sends ten times the possible load.
+// measureOverload measures the throughput under ten times the load that the cluster can serve.
 func (b *bench) overload() {
 	b.stockade(func(c *cluster) {
 		accepted := func(args ...string) float64 {
@@ -254,8 +260,8 @@ func (b *bench) overload() {
 	})
 }
 
-// rates measures the named peers, or all, with several numbers of callers. They are slow
-// enough for clients in Go.
+// measurePeerRates measures the named peers with each number of callers. Without names, it measures all peers. The
+// peers are slow enough that their Go clients are not the bottleneck.
 func (b *bench) rates(callers []int, names ...string) {
 	for _, k := range Kinds() {
 		if len(names) > 0 && !slices.Contains(names, k.Name) {
@@ -273,10 +279,10 @@ func (b *bench) rates(callers []int, names ...string) {
 	}
 }
 
-// plenty is more than anybody sells while one figure is measured.
+// ampleStock returns more units than any peer sells during one measurement.
 func plenty() int { return 50_000 * int(each.Seconds()) }
 
-// sell has several callers buy what there is.
+// peerMeasurement returns a measurement in which concurrent callers reserve units from a peer as fast as they can.
 func sell(t *testing.T, p Peer, callers int) load {
 	all := func(do func(caller int) error) {
 		var wait sync.WaitGroup

@@ -9,7 +9,7 @@ import (
 
 // Charts are SVG, so that a report needs no script and no network.
 
-// Size of a chart and of its margins, in pixels.
+// These constants define the size and the margins of a chart, in pixels.
 const (
 	chartWidth, chartHeight         = 860, 260
 	marginLeft, marginRight         = 64, 24
@@ -33,6 +33,7 @@ type axis struct {
 	log       bool
 }
 
+// fractionOf returns the position of v on the axis, from 0 at the low end to 1 at the high end.
 func (a axis) part(v float64) float64 {
 	if a.log {
 		return math.Log(max(v, a.low)/a.low) / math.Log(a.high/a.low)
@@ -40,7 +41,7 @@ func (a axis) part(v float64) float64 {
 	return (v - a.low) / (a.high - a.low)
 }
 
-// upTo returns an axis from 0 to a round number of at least v.
+// linearAxisUpTo returns an axis from 0 to a round number that is at least v.
 func upTo(v float64) axis {
 	if v <= 0 {
 		return axis{0, 1, false}
@@ -70,7 +71,7 @@ func (c *canvas) at(x, y float64) (px, py float64) {
 	return marginLeft + plotWidth*c.x.part(x), bottom - plotHeight*c.y.part(y)
 }
 
-// gridY draws a horizontal line with a label.
+// drawGridLine draws a horizontal grid line with a label.
 func (c *canvas) gridY(v float64, label string) {
 	_, y := c.at(c.x.low, v)
 	fmt.Fprintf(c, `<line class="grid" x1="%d" x2="%d" y1="%.1f" y2="%.1f"/><text class="label" x="%d" y="%.1f" text-anchor="end">%s</text>`,
@@ -82,7 +83,7 @@ func (c *canvas) labelX(v float64, label string) {
 	fmt.Fprintf(c, `<text class="label" x="%.1f" y="%.1f" text-anchor="middle">%s</text>`, x, bottom+20, label)
 }
 
-// line draws a series, with gaps where it is 0.
+// drawLine draws a series as a line, with gaps where its value is 0.
 func (c *canvas) line(class string, xs, ys []float64) {
 	var points []string
 	end := func() {
@@ -105,7 +106,7 @@ func (c *canvas) line(class string, xs, ys []float64) {
 	end()
 }
 
-// area fills the space between two series.
+// fillArea fills the area between two series.
 func (c *canvas) area(class string, xs, from, to []float64) {
 	var points []string
 	for i := range xs {
@@ -124,7 +125,7 @@ func (c *canvas) end() template.HTML {
 	return template.HTML(c.String())
 }
 
-// grid draws the lines and labels of linear axes.
+// drawLinearGrid draws the grid lines and labels of a chart with a linear y-axis.
 func (c *canvas) grid() {
 	for i := range gridLines + 1 {
 		v := c.y.high * float64(i) / gridLines
@@ -133,7 +134,7 @@ func (c *canvas) grid() {
 	c.seconds()
 }
 
-// seconds labels the time axis in round steps.
+// drawTimeLabels labels the time axis at round numbers of seconds.
 func (c *canvas) seconds() {
 	step := upTo(c.x.high / ticksX).high
 	for v := 0.0; v <= c.x.high; v += step {
@@ -141,7 +142,7 @@ func (c *canvas) seconds() {
 	}
 }
 
-// stacked draws stacked series over time in seconds.
+// stackedAreaChart returns a chart of stacked series. The x values are in seconds.
 func stacked(title string, xs []float64, all []series) template.HTML {
 	sums := make([]float64, len(xs))
 	layers := [][]float64{append([]float64(nil), sums...)}
@@ -161,8 +162,8 @@ func stacked(title string, xs []float64, all []series) template.HTML {
 	return c.end()
 }
 
-// lines draws series over time in seconds, with a logarithmic axis of
-// milliseconds. It returns nothing if they have no values.
+// latencyLineChart returns a chart of latencies in milliseconds on a logarithmic axis. The x values are in seconds.
+// It returns "" if no series has a positive value.
 func lines(title string, xs []float64, all []series) template.HTML {
 	low, high := math.Inf(1), 0.0
 	for _, s := range all {
@@ -184,7 +185,7 @@ func lines(title string, xs []float64, all []series) template.HTML {
 	return c.end()
 }
 
-// decades returns a logarithmic axis of whole powers of ten around two values.
+// logAxisAround returns a logarithmic axis that includes low and high, and that starts and ends at powers of ten.
 func decades(low, high float64) axis {
 	a := axis{math.Pow(10, math.Floor(math.Log10(low))), math.Pow(10, math.Ceil(math.Log10(high))), true}
 	if a.low == a.high {
@@ -199,8 +200,8 @@ func (c *canvas) logGrid() {
 	}
 }
 
-// distribution draws latencies by percentile, with most of the space for those
-// near 100.
+// percentileChart returns a chart of latencies by percentile. Most of its width is given to the percentiles near
+// 100.
 func distribution(title string, percentiles, ms []float64) template.HTML {
 	ends := 1.0
 	for _, p := range percentiles {

@@ -17,7 +17,7 @@ var page = template.Must(template.New("report").Funcs(template.FuncMap{
 	"percent": func(v float64) float64 { return 100 * v },
 }).Parse(pageText))
 
-// pageData is what the template shows.
+// pageData is the input of the HTML template, which refers to its fields by name.
 type pageData struct {
 	*bench.Result
 	How, Machine, Proof  string
@@ -25,13 +25,13 @@ type pageData struct {
 	Legend               []series
 }
 
-// outcomeSeries are the layers of the chart of rates.
+// outcomeSeries lists the layers of the throughput chart, one for each outcome.
 var outcomeSeries = []series{
 	{name: "accepted", class: "accepted"}, {name: "sold_out", class: "sold"}, {name: "rejected", class: "rejected"},
 	{name: "not_done", class: "busy"}, {name: "unknown", class: "unknown"}, {name: "gave_up", class: "gone"},
 }
 
-// HTML writes a result as a page without scripts or external resources.
+// WriteHTML writes a result as a page without scripts or external resources.
 func HTML(w io.Writer, r *bench.Result) error {
 	d := pageData{Result: r, How: how(&r.Settings), Machine: machine(&r.Machine), Proof: ProofLine(&r.Proof)}
 	if n := len(r.Windows); n > 0 {
@@ -50,8 +50,7 @@ func HTML(w io.Writer, r *bench.Result) error {
 	return nil
 }
 
-// charts draws the values over time, without a last window shorter than a
-// second.
+// drawTimeCharts draws the throughput and the latency over time. It omits an incomplete last window.
 func (d *pageData) charts(windows []bench.Window) {
 	if n := len(windows); n > 1 && windows[n-1].Seconds < fullWindow {
 		windows = windows[:n-1]
@@ -82,8 +81,8 @@ func (d *pageData) charts(windows []bench.Window) {
 	d.Latency = lines("Latency of accepted reservations", at, p)
 }
 
-// Name and Class are for the template.
+// Name returns the name of the series, for the template.
 func (s series) Name() string { return s.name }
 
-// Class is the CSS class.
+// Class returns the CSS class of the series, for the template.
 func (s series) Class() string { return s.class }

@@ -15,7 +15,7 @@ import (
 	"stockade/internal/testutil/fuzzing"
 )
 
-// sample is a result with data in every part.
+// sampleResult returns a result that has data in every part.
 func sample() *bench.Result {
 	r := &bench.Result{
 		Format: bench.ResultFormat, Started: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Seconds: 3.2,
@@ -40,7 +40,7 @@ func sample() *bench.Result {
 	return r
 }
 
-// TestText covers what a terminal shows.
+// TestText checks the text report of a successful run and of a failed run.
 func TestText(t *testing.T) {
 	r := sample()
 	text := func() string {
@@ -56,20 +56,23 @@ func TestText(t *testing.T) {
 		"proof: 100 of 100 units reserved or confirmed; 0 oversold, 0 lost, 0 duplicated, 0 stranded",
 	} {
 		if !strings.Contains(got, want) {
-			t.Errorf("no %q in\n%s", want, got)
+			t.Errorf("the report lacks %q:\n%s", want, got)
 		}
 	}
-	r.Driver.Limit, r.Interrupted, r.Proof.Stranded, r.Proof.Unbalanced, r.Proof.Unknown = "it slept", true, 2, []string{"s"}, 7
+	r.Driver.Limit = "it slept"
+	r.Interrupted = true
+	r.Proof.Stranded = 2
+	r.Proof.Unbalanced = []string{"s"}
+	r.Proof.Unknown = 7
 	got = text()
 	for _, want := range []string{"it slept", "interrupted", "PROOF FAILED", "2 stranded", "7 with an unknown outcome", "reconciliation failed for s"} {
 		if !strings.Contains(got, want) {
-			t.Errorf("no %q in\n%s", want, got)
+			t.Errorf("the report lacks %q:\n%s", want, got)
 		}
 	}
 }
 
-// TestHTML: the page is valid, has the charts, loads no external resources, and escapes
-// external data.
+// TestHTML checks that the page is well formed, has all charts, loads no external resources, and escapes its data.
 func TestHTML(t *testing.T) {
 	var b bytes.Buffer
 	if err := HTML(&b, sample()); err != nil {
@@ -77,7 +80,7 @@ func TestHTML(t *testing.T) {
 	}
 	page := b.String()
 	if n := strings.Count(page, "<svg"); n != 3 {
-		t.Errorf("%d charts", n)
+		t.Errorf("the page has %d charts, want 3", n)
 	}
 	for _, bad := range []string{"<script", "src=", "href=", "@import", "<processor>", "NaN", "Inf", "ZgotmplZ"} {
 		if strings.Contains(page, bad) {
@@ -85,7 +88,9 @@ func TestHTML(t *testing.T) {
 		}
 	}
 	d := xml.NewDecoder(strings.NewReader(page))
-	d.Strict, d.AutoClose, d.Entity = false, xml.HTMLAutoClose, xml.HTMLEntity
+	d.Strict = false
+	d.AutoClose = xml.HTMLAutoClose
+	d.Entity = xml.HTMLEntity
 	for {
 		if _, err := d.Token(); errors.Is(err, io.EOF) {
 			break
@@ -96,24 +101,24 @@ func TestHTML(t *testing.T) {
 	empty := &bench.Result{Windows: []bench.Window{{Seconds: 0.1}}}
 	b.Reset()
 	if err := HTML(&b, empty); err != nil || strings.Contains(b.String(), "NaN") || strings.Contains(b.String(), "Latency of accepted") {
-		t.Errorf("a run without answers: %v, %s", err, b.String())
+		t.Errorf("a run without responses: got the error %v, want a page without NaN or latency charts:\n%s", err, b.String())
 	}
 }
 
 var lonePoint = regexp.MustCompile(`<polyline [^>]*points="[^ "]*"`)
 
-// TestNoLatencyWhereNothingWasAccepted: lines have a gap there, and a single second between
-// gaps is a dot.
+// TestLatencyChartHasGaps checks that the latency lines have a gap for a second without accepted reservations, and
+// that a single second between gaps is drawn as a dot.
 func TestNoLatencyWhereNothingWasAccepted(t *testing.T) {
 	r := sample()
 	r.Windows[1] = bench.Window{At: 1, Seconds: 1, Outcomes: map[string]int64{"sold_out": 100}}
 	var b bytes.Buffer
 	if err := HTML(&b, r); err != nil || strings.Count(b.String(), `class="line p50"`) != 2 || lonePoint.MatchString(b.String()) {
-		t.Errorf("%v, %s", err, b.String())
+		t.Errorf("got the error %v, want a page with two p50 lines of at least two points each:\n%s", err, b.String())
 	}
 }
 
-// TestCSV has a line for each window.
+// TestCSV checks that the CSV report has a heading and one row per window.
 func TestCSV(t *testing.T) {
 	var b bytes.Buffer
 	if err := CSV(&b, sample()); err != nil {
@@ -121,11 +126,11 @@ func TestCSV(t *testing.T) {
 	}
 	rows, err := csv.NewReader(&b).ReadAll()
 	if err != nil || len(rows) != 5 || strings.Join(rows[2], " ") != "1 1 99 10 0 0 0 0 2 11 20 30" {
-		t.Errorf("%v, %v", rows, err)
+		t.Errorf("got the rows %v and the error %v, want a heading and the values of four windows", rows, err)
 	}
 }
 
-// TestCheck checks the sample against objectives, some of which it misses.
+// TestCheck checks the sample result against objectives, some of which it misses.
 func TestCheck(t *testing.T) {
 	o, err := ReadObjectives([]byte(`
 objectives:
@@ -151,22 +156,22 @@ objectives:
 	want := []bool{true, false, true, false, true, true, false, true, true, true}
 	for i := range want {
 		if passed[i] != want[i] {
-			t.Errorf("%+v", verdicts[i])
+			t.Errorf("got the verdict %+v, want Pass to be %v", verdicts[i], want[i])
 		}
 	}
 	var b bytes.Buffer
 	if WriteVerdicts(&b, verdicts) || !strings.HasPrefix(b.String(), "PASS  fast: 12 (at most 12)\nFAIL  reserve.accepted.p99_ms: 12 (at most 11.9)\n") {
-		t.Errorf("%s", b.String())
+		t.Errorf("WriteVerdicts wrote:\n%s\nwant an overall failure, starting with a PASS line and a FAIL line", b.String())
 	}
 	if !strings.Contains(b.String(), "confirm.accepted.p50_ms: no matching requests") {
-		t.Errorf("%s", b.String())
+		t.Errorf("WriteVerdicts wrote:\n%s\nwant no matching requests for the confirm objective", b.String())
 	}
 	if !WriteVerdicts(io.Discard, verdicts[:1]) {
-		t.Error("a verdict that passes fails")
+		t.Error("WriteVerdicts returned false for a passing verdict, want true")
 	}
 }
 
-// TestBadObjectives: the error says what is wrong.
+// TestInvalidObjectives checks that the error for an invalid file names the mistake.
 func TestBadObjectives(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                    "empty",
@@ -181,16 +186,16 @@ func TestBadObjectives(t *testing.T) {
 		"objectives: [{measure: proof.over, at_most: 0}]\n---\na: 1": "more than one",
 	} {
 		if _, err := ReadObjectives([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("ReadObjectives(%q) returned %v, want an error that contains %q", text, err, want)
 		}
 	}
 }
 
-// Memory limits for objectives. Each [ of a deeply nested list took 760 bytes, for an event
-// and a node of the YAML parser, which gives up on repeated aliases after some 250 KiB.
+// These constants limit the memory for parsing objectives. The YAML parser allocates about 760 bytes for each "["
+// of a deeply nested list. It rejects repeated aliases after allocating about 250 KiB.
 const yamlPerByte, yamlAlways = 1536, 512 << 10
 
-// FuzzReadObjectives: an arbitrary file must give an error or usable objectives.
+// FuzzReadObjectives checks that any input gives either an error or usable objectives.
 func FuzzReadObjectives(f *testing.F) {
 	f.Add([]byte("objectives: [{measure: proof.over, at_most: 0}]"))
 	f.Add([]byte("objectives:\n- measure: reserve.accepted.p99_ms\n  at_least: -1e300\n"))
@@ -202,16 +207,16 @@ func FuzzReadObjectives(f *testing.F) {
 		var err error
 		fuzzing.InProportion(t, text, yamlPerByte, yamlAlways, func() { o, err = ReadObjectives(text) })
 		if err == nil && len(Check(sample(), o)) != len(o.Objectives) {
-			t.Error("not a verdict for each")
+			t.Error("Check did not return one verdict per objective")
 		}
 	})
 }
 
-// TestNumbers has how figures are written.
+// TestFormatNumber checks the rounding and the thousands separators.
 func TestNumbers(t *testing.T) {
 	for v, want := range map[float64]string{0: "0", 1: "1", 1234567: "1,234,567", -1234: "-1,234", 1234.5: "1,235", 123.4: "123", 12.34: "12.3", 1.234: "1.23", 0.01234: "0.0123"} {
 		if got := number(v); got != want {
-			t.Errorf("%v: %s", v, got)
+			t.Errorf("formatNumber(%v) = %s, want %s", v, got, want)
 		}
 	}
 }

@@ -14,20 +14,20 @@ import (
 	"stockade/bench"
 )
 
-// Objectives are the objectives for a result.
+// Objectives is the content of a file of service level objectives.
 type Objectives struct {
 	Objectives []Objective `yaml:"objectives"`
 }
 
 // Objective limits one measure from below, above or both.
 type Objective struct {
-	Name    string   `yaml:"name"`    // description; "": the measure
-	Measure string   `yaml:"measure"` // see Measures
+	Name    string   `yaml:"name"`    // A description. The default is Measure.
+	Measure string   `yaml:"measure"` // One of the names that MeasuresHelp lists.
 	AtMost  *float64 `yaml:"at_most"`
 	AtLeast *float64 `yaml:"at_least"`
 }
 
-// maxObjectives limits the number in a file.
+// maxObjectives limits the number of objectives in a file.
 const maxObjectives = 1000
 
 // ReadObjectives parses a YAML document. The error names the mistake and its
@@ -96,7 +96,7 @@ func Check(r *bench.Result, o Objectives) []Verdict {
 	return verdicts
 }
 
-// plain has the measures that every run has.
+// runMeasures maps the name of each measure that describes a whole run to the function that computes it.
 var plain = map[string]func(r *bench.Result) float64{
 	"rates.offered":          func(r *bench.Result) float64 { return r.Rates.Offered },
 	"rates.answered":         func(r *bench.Result) float64 { return r.Rates.Answered },
@@ -127,22 +127,22 @@ func worstP99(r *bench.Result) (worst float64) {
 	return worst
 }
 
-// fullWindow is the least part of a second that a window must cover to count;
-// the last one may be shorter.
+// minWindowSeconds is the length from which a window counts as complete. The last window of a run may be shorter.
 const fullWindow = 0.9
 
 func leastAccepted(r *bench.Result) float64 {
-	least, any := 0.0, false
+	least, found := 0.0, false
 	for i := range r.Windows {
 		w := &r.Windows[i]
-		if rate := float64(w.Outcomes[bench.Accepted.String()]) / max(w.Seconds, fullWindow); w.Seconds >= fullWindow && (!any || rate < least) {
-			least, any = rate, true
+		rate := float64(w.Outcomes[bench.Accepted.String()]) / max(w.Seconds, fullWindow)
+		if w.Seconds >= fullWindow && (!found || rate < least) {
+			least, found = rate, true
 		}
 	}
 	return least
 }
 
-// latencies has the measures for one operation and outcome.
+// latencyMeasures maps the name of each latency statistic to the function that reads it.
 var latencies = map[string]func(l *bench.OutcomeLatency) float64{
 	"mean_ms": func(l *bench.OutcomeLatency) float64 { return l.Mean },
 	"p50_ms":  func(l *bench.OutcomeLatency) float64 { return l.P50 },
@@ -157,7 +157,7 @@ var (
 	outcomeNames   = []string{"accepted", "sold_out", "rejected", "not_done", "unknown", "gave_up"}
 )
 
-// Measures lists all measures for a help text.
+// MeasuresHelp returns a list of all measures for a help text.
 func Measures() string {
 	return "  " + strings.Join(slices.Sorted(maps.Keys(plain)), "\n  ") + `
   OPERATION.OUTCOME.STATISTIC
@@ -166,8 +166,8 @@ func Measures() string {
     STATISTIC: count, share, ` + strings.Join(slices.Sorted(maps.Keys(latencies)), ", ")
 }
 
-// measure returns a measure of a result; ok is false if there were no such
-// requests.
+// evaluateMeasure returns the value of a named measure in a result. ok is false if the measure is a latency of
+// requests that did not occur. It returns an error if the name is unknown.
 func measure(r *bench.Result, name string) (value float64, ok bool, err error) {
 	if f := plain[name]; f != nil {
 		return f(r), true, nil
@@ -190,8 +190,8 @@ func measure(r *bench.Result, name string) (value float64, ok bool, err error) {
 	}
 }
 
-// find returns the requests with an operation and outcome, and the number of all
-// with the operation.
+// findOutcome returns the statistics of the requests with the given operation and outcome. It also returns the
+// total number of requests of that operation.
 func find(r *bench.Result, operation, outcome string) (found bench.OutcomeLatency, all int64) {
 	for i := range r.Operations {
 		if r.Operations[i].Name != operation {
@@ -207,7 +207,7 @@ func find(r *bench.Result, operation, outcome string) (found bench.OutcomeLatenc
 	return found, all
 }
 
-// WriteVerdicts prints a line for each verdict, and reports whether all pass.
+// WriteVerdicts writes a line for each verdict, and reports whether all verdicts pass.
 func WriteVerdicts(w io.Writer, verdicts []Verdict) (pass bool) {
 	pass = true
 	for _, v := range verdicts {

@@ -12,7 +12,7 @@ import (
 	"stockade/bench"
 )
 
-// number formats a value with its significant digits.
+// formatNumber formats a value with three significant digits, but keeps all digits before the decimal point.
 func number(v float64) string {
 	switch a := math.Abs(v); {
 	case v == math.Trunc(v) && a < 1e15:
@@ -30,7 +30,7 @@ func number(v float64) string {
 	}
 }
 
-// thousands formats a number with commas.
+// formatThousands formats a number with commas as thousands separators.
 func thousands(n int64) string {
 	digits := strconv.FormatInt(n, 10)
 	sign := ""
@@ -43,7 +43,7 @@ func thousands(n int64) string {
 	return sign + digits
 }
 
-// Text writes a result for a terminal.
+// WriteText writes a result as text for a terminal.
 func Text(w io.Writer, r *bench.Result) error {
 	s := &r.Settings
 	fmt.Fprintf(w, "workload: %s for %.1f s, %s\n", s.Workload, r.Seconds, how(s))
@@ -72,7 +72,7 @@ func Text(w io.Writer, r *bench.Result) error {
 	return err
 }
 
-// ProofLine says in one line whether the units add up.
+// FormatProof summarizes the stock verification in one line.
 func ProofLine(p *bench.Proof) string {
 	if p.Failed != "" {
 		return "PROOF MISSING: cannot verify the stock: " + p.Failed
@@ -114,7 +114,7 @@ func cluster(c *bench.Cluster) string {
 	return fmt.Sprintf("%s, %s, version %s", counted(c.Nodes, "node"), counted(c.Shards, "shard"), c.Version)
 }
 
-// counted formats a number with a noun, which it puts in the plural if necessary.
+// formatCount formats a number with a noun, which it puts in the plural if necessary.
 func counted(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
@@ -124,7 +124,7 @@ func counted(n int, noun string) string {
 
 func words(name string) string { return strings.ReplaceAll(name, "_", " ") }
 
-// CSV writes the windows of a result, one line a second.
+// WriteCSV writes the windows of a result as CSV, with one row per second.
 func CSV(w io.Writer, r *bench.Result) error {
 	c := csv.NewWriter(w)
 	header := append([]string{"at_seconds", "seconds"}, outcomeNames...)

@@ -2,17 +2,17 @@ package dashboards
 
 import "stockade/router/diagnose"
 
-// leads selects the current leader of each shard. Only leaders report stock, but a rate
-// would include earlier leaders.
+// onlyLeaders is a PromQL suffix that selects the current leader of each shard. Only leaders report stock, but a
+// rate would also include earlier leaders.
 const leads = " * on (cluster, instance, shard) group_left () stockade_shard_ready"
 
-// bad is the value from which a panel shows a problem.
+// threshold returns a value for Panel.RedThreshold.
 func bad(v float64) *float64 { return &v }
 
-// one is a panel's only query.
+// singleQuery returns the queries of a panel that has only one.
 func one(expr, legend string) []Query { return []Query{{expr, legend}} }
 
-// quantiles are the median and two ends of a histogram's values.
+// quantileQueries returns the queries for the p50, p99 and p99.9 of a histogram.
 func quantiles(buckets string) []Query {
 	q := func(q, legend string) Query {
 		return Query{"histogram_quantile(" + q + ", " + buckets + ")", legend}
@@ -20,17 +20,18 @@ func quantiles(buckets string) []Query {
 	return []Query{q("0.5", "p50"), q("0.99", "p99"), q("0.999", "p99.9")}
 }
 
-// reservations are the requests to reserve, alone and in batches.
+// reserveRateExpr returns an expression for the rate of reserve requests, including batch items. extraLabels adds
+// label matchers, and must be empty or start with a comma.
 func reservations(with string) string {
 	return `rate(stockade_http_requests_total{operation="reserve"` + with + `}[1m]) or rate(stockade_http_batch_items_total{operation="reserve_batch"` + with + `}[1m])`
 }
 
-// units are those of all SKUs in a state.
+// unitsExpr returns an expression for the units of all SKUs in the given state.
 func units(state string) string {
 	return `sum(stockade_shard_units{state="` + state + `"}` + leads + `) or vector(0)`
 }
 
-// All are the dashboards.
+// All returns all dashboards.
 func All() []Dashboard {
 	return []Dashboard{flashSale(), service(), shards(), nodes()}
 }

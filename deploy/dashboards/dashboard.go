@@ -1,4 +1,4 @@
-// Package dashboards generates Stockade's Grafana dashboards, the JSON in
+// Package dashboards defines Stockade's Grafana dashboards. This command writes them as JSON to
 // deploy/grafana/dashboards:
 //
 //	go test ./deploy/dashboards -update
@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// Dashboard is one page.
+// Dashboard is one Grafana dashboard.
 type Dashboard struct {
 	UID, Title, Description string
 	Rows                    []Row
@@ -26,17 +26,17 @@ type Row struct {
 // Kind is how a panel shows its queries.
 type Kind string
 
-// Kinds of panels.
+// These constants are the kinds of panels.
 const (
 	Graph Kind = "timeseries"
-	Stat  Kind = "stat" // the last value, large
+	Stat  Kind = "stat" // the latest value as a large number
 	Table Kind = "table"
 )
 
 // Unit is Grafana's name for the unit of a panel's values.
 type Unit string
 
-// Units.
+// These constants are the units of panels.
 const (
 	Count     Unit = "short"
 	PerSecond Unit = "ops"
@@ -48,21 +48,21 @@ const (
 // Panel is one chart.
 type Panel struct {
 	Title       string
-	Description string // what it shows, and how to read it
+	Description string // What the panel shows, and how to interpret it.
 	Kind        Kind
 	Unit        Unit
 	Queries     []Query
-	// Bad is the value from which a stat or line is red; nil: never.
+	// RedThreshold is the value from which the panel shows red. If it is nil, the panel has no threshold.
 	Bad *float64
 }
 
-// Query is an expression with the legend of its lines.
+// Query is a PromQL expression and the legend of its series.
 type Query struct {
 	Expr   string
 	Legend string
 }
 
-// Sizes of Grafana's grid.
+// These constants are sizes in Grafana's grid units.
 const (
 	gridWidth   = 24
 	graphHeight = 8
@@ -71,15 +71,16 @@ const (
 	graphWidth  = 12
 )
 
-// object is a JSON object; its keys are written in order of their names.
+// object is a JSON object. Its keys are encoded in sorted order.
 type object = map[string]any
 
-// source is the Prometheus that was chosen at the top of the page.
+// selectedDatasource refers to the Prometheus server that the user has selected at the top of the dashboard.
 var source = object{"type": "prometheus", "uid": "${datasource}"}
 
 var series = regexp.MustCompile(`\b(?:stockade[_:]|process_|go_)[a-z0-9_:]+\{?`)
 
-// ofCluster limits an expression to the cluster that was chosen at the top of the page.
+// restrictToCluster limits every metric in an expression to the cluster that the user has selected at the top of
+// the dashboard.
 func ofCluster(expr string) string {
 	return series.ReplaceAllStringFunc(expr, func(name string) string {
 		if name, more := strings.CutSuffix(name, "{"); more {

@@ -22,7 +22,7 @@ const (
 	docs            = "../../docs"
 )
 
-// ruleFile is a file of rules, as far as the tests look at it.
+// ruleFile contains the fields that these tests read from a Prometheus rule file or rule test file.
 type ruleFile struct {
 	Groups []struct {
 		Rules []struct {
@@ -52,8 +52,8 @@ func readRules(t *testing.T, name string) (f ruleFile) {
 	return f
 }
 
-// TestAlertsHaveWhatTheyNeed: a summary, a description, a page that exists, and tests in
-// which they fire and in which they do not.
+// TestAlertsAreComplete checks that each alert has a summary, a description and a runbook. Each alert also needs
+// one rule test in which it fires and one in which it does not.
 func TestAlertsHaveWhatTheyNeed(t *testing.T) {
 	fires, quiet := make(map[string]bool), make(map[string]bool)
 	for _, test := range readRules(t, "alerts_test.yml").Tests {
@@ -68,7 +68,7 @@ func TestAlertsHaveWhatTheyNeed(t *testing.T) {
 			page := filepath.Join("../..", r.Annotations["runbook"])
 			pages[filepath.Base(page)] = true
 			if text, err := os.ReadFile(page); err != nil || !strings.HasPrefix(string(text), "# "+r.Alert+": "+r.Annotations["summary"]+"\n") {
-				t.Errorf("%s: its page must begin with its name and summary (%v)", r.Alert, err)
+				t.Errorf("%s: its runbook must begin with its name and summary (%v)", r.Alert, err)
 			}
 			if r.Annotations["summary"] == "" || r.Annotations["description"] == "" || !fires[r.Alert] || !quiet[r.Alert] {
 				t.Errorf("%s needs a summary, a description, a test that fires and one that does not", r.Alert)
@@ -81,12 +81,12 @@ func TestAlertsHaveWhatTheyNeed(t *testing.T) {
 	}
 	for _, f := range found {
 		if !pages[f.Name()] {
-			t.Errorf("docs/runbooks/%s is of no alert", f.Name())
+			t.Errorf("docs/runbooks/%s does not belong to any alert", f.Name())
 		}
 	}
 }
 
-// italic matches the title of a dashboard or panel, which runbooks set in italics.
+// italicTitle matches the title of a dashboard or panel, which runbooks set in italics.
 var italic = regexp.MustCompile(`[^*]\*([^*\n]+)\*[^*]`)
 
 // quotedMessages are the parts of log messages that runbooks tell operators to search for.
@@ -95,7 +95,8 @@ var quotedMessages = []string{
 	"invariant violated", "is corrupt", "replica state differs from the leader's", "request denied", "request handler panicked",
 }
 
-// TestRunbooksNameWhatThereIs: what they send people to look for is somewhere in the code.
+// TestRunbookReferencesExist checks that the dashboard titles, panel titles and log messages that runbooks mention
+// occur in the code.
 func TestRunbooksNameWhatThereIs(t *testing.T) {
 	var code strings.Builder
 	err := filepath.WalkDir("../..", func(path string, _ fs.DirEntry, err error) error {
@@ -108,7 +109,7 @@ func TestRunbooksNameWhatThereIs(t *testing.T) {
 	})
 	pages, _ := filepath.Glob(filepath.Join(docs, "runbooks", "*.md"))
 	if err != nil || len(pages) == 0 {
-		t.Fatalf("%d pages (%v)", len(pages), err)
+		t.Fatalf("found %d runbooks and the error %v, want at least one runbook and no error", len(pages), err)
 	}
 	var runbooks strings.Builder
 	for _, page := range pages {
@@ -119,7 +120,7 @@ func TestRunbooksNameWhatThereIs(t *testing.T) {
 		runbooks.Write(text)
 		for _, name := range italic.FindAllStringSubmatch(string(text), -1) {
 			if !strings.Contains(code.String(), strings.ToLower(name[1])) {
-				t.Errorf("%s: nothing says %q", page, name[1])
+				t.Errorf("%s mentions %q, which does not occur in the code", page, name[1])
 			}
 		}
 	}
@@ -131,7 +132,8 @@ func TestRunbooksNameWhatThereIs(t *testing.T) {
 	}
 }
 
-// TestAlertsHaveTheLimits by which doctor and the console judge too.
+// TestAlertThresholdsMatchDiagnose checks that the alerts use the same thresholds as "stockade doctor" and the
+// console.
 func TestAlertsHaveTheLimits(t *testing.T) {
 	limits := map[string]string{
 		"StockadeFollowerBehind":  fmt.Sprint("> ", diagnose.FarBehind),
@@ -152,11 +154,11 @@ func TestAlertsHaveTheLimits(t *testing.T) {
 		}
 	}
 	if len(limits) > 0 {
-		t.Errorf("there are no such alerts: %v", limits)
+		t.Errorf("alerts.yml lacks these alerts: %v", limits)
 	}
 	page, err := os.ReadFile("../../router/console/assets/cluster.js")
 	if err != nil || !strings.Contains(string(page), fmt.Sprint("behind > ", diagnose.FarBehind, " ")) {
-		t.Errorf("the console's table of nodes has another limit (%v)", err)
+		t.Errorf("the console's table of nodes does not use the threshold for a lagging follower (read error: %v)", err)
 	}
 }
 
@@ -165,7 +167,8 @@ var (
 	metricEnd  = regexp.MustCompile(`_(bucket|sum|count)$`)
 )
 
-// TestOnlyMetricsThatExist are used, by panels, rules and alerts.
+// TestOnlyDocumentedMetricsAreUsed checks that panels, rules and alerts use only documented metrics and recording
+// rules.
 func TestOnlyMetricsThatExist(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(docs, "metrics.md"))
 	if err != nil {
@@ -201,10 +204,11 @@ func TestOnlyMetricsThatExist(t *testing.T) {
 	}
 }
 
-// TestEndedPodsAreNoTargets has Prometheus choose among pods by the rules for Kubernetes, which keeps those that are over.
+// TestEndedPodsAreNotScraped checks that the relabeling rules drop failed and completed pods, which Kubernetes
+// keeps listing.
 func TestEndedPodsAreNoTargets(t *testing.T) {
 	if _, err := exec.LookPath("promtool"); err != nil || testing.Short() {
-		t.Skip("needs promtool, which waits for targets: make check")
+		t.Skip("needs promtool and is slow: run make check")
 	}
 	text, err := os.ReadFile("../kubernetes/prometheus.yml")
 	if err != nil {
@@ -221,6 +225,6 @@ func TestEndedPodsAreNoTargets(t *testing.T) {
 	}
 	out, err := exec.CommandContext(t.Context(), "promtool", "check", "service-discovery", "--timeout=2s", file, "stockade").CombinedOutput()
 	if err != nil || strings.Count(string(out), `"labels": {}`) != 2 || !strings.Contains(string(out), `"instance": "Running"`) {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("promtool returned %v, want only the running pod as a target:\n%s", err, out)
 	}
 }

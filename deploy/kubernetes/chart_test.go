@@ -8,7 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/yaml"
 )
 
-// TestValues holds changes of values.yaml against the schema, with the library that Helm does it with.
+// TestValuesSchema validates changes to values.yaml against the chart's schema, with the same library that Helm
+// uses.
 func TestValues(t *testing.T) {
 	schema, err := jsonschema.NewCompiler().Compile("chart/values.schema.json")
 	if err != nil {
@@ -27,12 +28,13 @@ func TestValues(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := schema.Validate(values); valid != (err == nil) {
-			t.Errorf("%s: %v", change, err)
+			t.Errorf("validating %s returned %v, want valid = %v", change, err, valid)
 		}
 	}
 }
 
-// TestNotes: they make each secret that pods need, by the commands that stockade.yaml has too. test.sh runs them.
+// TestNotesCreateSecrets checks that the chart's notes create every secret that the pods need, with the same
+// commands as the comments in stockade.yaml. test.sh runs these commands.
 func TestNotes(t *testing.T) {
 	notes, manifests := string(execute(t, "NOTES.txt", defaults(t))), string(render(t, nil))
 	for line := range strings.Lines(notes) {
@@ -42,7 +44,7 @@ func TestNotes(t *testing.T) {
 	}
 	for _, after := range strings.Split(manifests, "secretName: ")[1:] {
 		if secret, _, _ := strings.Cut(after, ","); !strings.Contains(notes, "create secret generic "+secret+" ") {
-			t.Errorf("the notes do not make the secret %s", secret)
+			t.Errorf("the notes do not create the secret %s", secret)
 		}
 	}
 }

@@ -19,9 +19,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-var update = flag.Bool("update", false, "make stockade.yaml from the chart")
+var update = flag.Bool("update", false, "generate stockade.yaml from the chart")
 
-// render is the manifests that the chart gives with some settings.
+// renderManifests returns the manifests that the chart generates with the given settings.
 func render(t *testing.T, settings map[string]any) []byte {
 	t.Helper()
 	values := defaults(t)
@@ -42,8 +42,8 @@ func defaults(t *testing.T) map[string]any {
 	return values
 }
 
-// execute is what a template gives in the namespace stockade. The chart uses nothing of Helm's own, so that a plain
-// template will do.
+// executeTemplate renders one template of the chart for the namespace "stockade". The chart uses no Helm-specific
+// functions, so text/template can render it.
 func execute(t *testing.T, name string, values map[string]any) []byte {
 	t.Helper()
 	chart, err := template.ParseFiles("chart/templates/" + name)
@@ -58,7 +58,7 @@ func execute(t *testing.T, name string, values map[string]any) []byte {
 	return made.Bytes()
 }
 
-// TestUpToDate: stockade.yaml is what the chart gives by itself.
+// TestManifestFileIsCurrent checks that stockade.yaml matches the chart's output with default values.
 func TestUpToDate(t *testing.T) {
 	made := render(t, nil)
 	if *update {
@@ -67,11 +67,11 @@ func TestUpToDate(t *testing.T) {
 		}
 	}
 	if kept, err := os.ReadFile("stockade.yaml"); err != nil || !bytes.Equal(kept, made) {
-		t.Errorf("stockade.yaml is not what the chart gives: run go test -update in this folder (%v)", err)
+		t.Errorf("stockade.yaml does not match the chart: run go test -update in this folder (%v)", err)
 	}
 }
 
-// TestSettings: each stands in the manifest as in the values, a large number too.
+// TestSettings checks that each setting reaches the manifests unchanged, including a large number.
 func TestSettings(t *testing.T) {
 	made := render(t, map[string]any{"STOCKADE_SNAPSHOT_ENTRIES": 1e6, "STOCKADE_RETENTION": "15m", "STOCKADE_INSECURE": true})
 	for _, want := range []string{`ENTRIES, value: "1000000"}`, `RETENTION, value: "15m"}`, `INSECURE, value: "true"}`} {
@@ -81,8 +81,8 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-// TestManifests decodes each document strictly: a field that the type does not have, or
-// one given twice, is an error.
+// TestManifests decodes each document strictly, so that an unknown or duplicate field is an error. It then checks
+// the objects and their pods.
 func TestManifests(t *testing.T) {
 	b := render(t, map[string]any{"STOCKADE_IN_USE": 3})
 	codecs := serializer.NewCodecFactory(scheme.Scheme, serializer.EnableStrict)
@@ -101,7 +101,7 @@ func TestManifests(t *testing.T) {
 		}
 		object, kind, err := codecs.UniversalDeserializer().Decode(buf[:n], nil, nil)
 		if err != nil {
-			t.Errorf("%v\n%s", err, buf[:n])
+			t.Errorf("cannot decode a manifest: %v\n%s", err, buf[:n])
 			continue
 		}
 		kinds[kind.Kind]++
@@ -109,7 +109,7 @@ func TestManifests(t *testing.T) {
 		case *appsv1.StatefulSet:
 			pods["node"] = o.Spec.Template.Spec
 			if *o.Spec.Replicas != 3 {
-				t.Errorf("%d replicas, and --initial-cluster names 3", *o.Spec.Replicas)
+				t.Errorf("got %d replicas, want the 3 that --initial-cluster names", *o.Spec.Replicas)
 			}
 		case *appsv1.Deployment:
 			pods["router"] = o.Spec.Template.Spec
@@ -125,14 +125,14 @@ func TestManifests(t *testing.T) {
 	}
 }
 
-// checkPod holds a pod against what both kinds must have.
+// checkPod checks the requirements for the pods of nodes and routers.
 func checkPod(t *testing.T, role string, pod corev1.PodSpec) {
 	t.Helper()
 	if pod.EnableServiceLinks == nil || *pod.EnableServiceLinks || pod.Affinity == nil || pod.Affinity.PodAntiAffinity == nil {
 		t.Errorf("%s: it needs enableServiceLinks: false and an anti-affinity", role)
 	}
 	if pod.AutomountServiceAccountToken == nil || *pod.AutomountServiceAccountToken {
-		t.Errorf("%s: it has a token for Kubernetes, which it does not need", role)
+		t.Errorf("%s: the pod mounts a service account token, which it does not need", role)
 	}
 	c := pod.Containers[0]
 	if c.Args[0] != role || c.ReadinessProbe == nil || c.LivenessProbe == nil || c.SecurityContext == nil ||
@@ -146,7 +146,7 @@ func checkPod(t *testing.T, role string, pod corev1.PodSpec) {
 		t.Errorf("%s: it needs requests and limits of ephemeral storage", role)
 	}
 	if role == "node" && !c.Resources.Requests.Memory().Equal(*c.Resources.Limits.Memory()) {
-		t.Error("a node uses all the memory that it may, and does not ask for it")
+		t.Error("a node's memory request differs from its limit, want them equal because a node uses all of its limit")
 	}
 	if !slices.Contains(c.Env, corev1.EnvVar{Name: "STOCKADE_IN_USE", Value: "3"}) {
 		t.Errorf("%s: a setting is missing in %v", role, c.Env)
@@ -156,6 +156,6 @@ func checkPod(t *testing.T, role string, pod corev1.PodSpec) {
 		ports[p.Name] = true
 	}
 	if !ports[c.ReadinessProbe.HTTPGet.Port.StrVal] || !ports[c.LivenessProbe.HTTPGet.Port.StrVal] {
-		t.Errorf("%s: a probe asks a port that is not there", role)
+		t.Errorf("%s: a probe uses a port that the container does not declare", role)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// command is what the help says of one.
+// commandHelp is the parsed help text of one command.
 type command struct {
 	path            []string // such as stockade, sku, put
 	summary         string
@@ -16,10 +16,11 @@ type command struct {
 	commands, flags []entry
 }
 
-// entry is a line of a list: a command or a flag, and what it does.
+// helpEntry is a subcommand or a flag in a help text, with its description.
 type entry struct{ name, text string }
 
-// parse reads a help as cobra prints it: the description, and from "Usage:" on indented parts under headings.
+// parseHelp parses a help text in cobra's format. The text starts with the description. From "Usage:" on, it
+// consists of indented sections under headings.
 func parse(path []string, summary, help string) (command, error) {
 	description, rest, found := strings.Cut(help, "\nUsage:\n")
 	if !found {
@@ -43,15 +44,17 @@ func parse(path []string, summary, help string) (command, error) {
 			}
 		}
 	}
-	c.commands = slices.DeleteFunc(c.commands, func(e entry) bool { return e.name == "help" }) // it shows the same text as these pages
+	// The help command gets no page, because it shows the same text as these pages.
+	c.commands = slices.DeleteFunc(c.commands, func(e entry) bool { return e.name == "help" })
 	return c, nil
 }
 
-// continuation is the least indentation of a line that continues a wrapped description. It is deeper than that of a
-// flag without a shorthand.
+// continuationIndent is the minimum indentation of a line that continues a wrapped description. It is deeper than
+// the indentation of a flag without a shorthand.
 const continuation = "     "
 
-// add takes a line of a list. The lists of commands have headings of the program's own.
+// addListLine parses one line of a list of flags or subcommands. The program chooses its own headings for groups of
+// subcommands, so any heading that does not end in "Flags:" counts as one.
 func (c *command) add(heading, line string) error {
 	list, gap := &c.commands, " "
 	if strings.HasSuffix(heading, "Flags:") {

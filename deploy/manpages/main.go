@@ -1,5 +1,5 @@
-// Command manpages writes a manual page for each command of a built stockade, from its help. So the pages are those of
-// that program, which needs no code for them.
+// Command manpages generates a manual page for each command of a stockade binary from the command's help text. The
+// pages therefore always match the binary, and the binary needs no code for them.
 //
 //	go run ./deploy/manpages PROGRAM DIR VERSION DATE
 package main
@@ -32,7 +32,7 @@ const helpColumns = "70"
 
 type manual struct{ program, dir, version, date string }
 
-// write makes the page of a command, and those of all below it.
+// writePages writes the page of a command, and recursively the pages of its subcommands.
 func (m manual) write(path []string, summary string) error {
 	cmd := exec.CommandContext(context.Background(), m.program, slices.Concat(path[1:], []string{"--help"})...)
 	cmd.Env = append(os.Environ(), "COLUMNS="+helpColumns)

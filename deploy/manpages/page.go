@@ -7,11 +7,11 @@ import (
 
 func pageName(path []string) string { return strings.Join(path, "-") }
 
-// page is the command's manual in the language of man(7).
+// formatManPage returns the command's manual page in the format of man(7).
 func (c command) page(version, date string) string {
 	var b strings.Builder
 	name := pageName(c.path)
-	// Hyphens and stretched lines would change what is copied from the page.
+	// Disable hyphenation and justification, which would change text that is copied from the page.
 	fmt.Fprintf(&b, ".TH %s 1 %s \"Stockade %s\"\n.nh\n.ad l\n", strings.ToUpper(name), date, version)
 	fmt.Fprintf(&b, ".SH NAME\n%s \\- %s\n", escape(name), escape(c.summary))
 	fmt.Fprintf(&b, ".SH SYNOPSIS\n%s.SH DESCRIPTION\n", verbatim(c.usage))
@@ -46,12 +46,13 @@ func (c command) page(version, date string) string {
 	return b.String()
 }
 
-// verbatim keeps the lines of a text as they are.
+// formatVerbatim returns a block that preserves the line breaks of text.
 func verbatim(text string) string {
 	return ".nf\n" + escape(strings.Trim(text, "\n")) + "\n.fi\n"
 }
 
-// literal keeps man from reading characters as its own, or printing others that look alike and that no shell takes.
+// roffEscaper escapes the characters that man would interpret as markup, or would replace with similar characters
+// that a shell does not accept.
 var literal = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "^", `\(ha`, "~", `\(ti`, "\t", "    ", "\n.", "\n\\&.")
 
 func escape(text string) string { return literal.Replace("\n" + text)[1:] }

@@ -75,15 +75,16 @@ stockade sku list
 func TestPage(t *testing.T) {
 	c, err := parse([]string{"stockade", "sku"}, "Stock", help)
 	if got := c.page("0.2.0", "2026-01-02"); err != nil || got != page {
-		t.Errorf("%v:\n%s", err, got)
+		t.Errorf("got the error %v and the page\n%s\nwant no error and\n%s", err, got, page)
 	}
 }
 
-// TestOtherHelp: a help of another form ends the release, and makes no wrong page.
+// TestMalformedHelpIsRejected checks that a help text in an unexpected format is an error, so that a release fails
+// instead of shipping a wrong page.
 func TestOtherHelp(t *testing.T) {
 	for _, other := range []string{strings.Replace(help, "Usage:", "Call:", 1), strings.Replace(help, "DIR   ", "DIR\n      ", 1)} {
 		if _, err := parse([]string{"stockade"}, "", other); err == nil {
-			t.Errorf("it takes %s", other)
+			t.Errorf("parseHelp accepted this text, want an error:\n%s", other)
 		}
 	}
 }

@@ -171,6 +171,6 @@ func TestCurlCommandQuotesForTheShell(t *testing.T) {
   -H 'If-None-Match: *' \
   --json '{"reason":"it'\''s broken"}'`
 	if got := curlCommand(op); got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
+		t.Errorf("curlCommand returned\n%s\nwant\n%s", got, want)
 	}
 }

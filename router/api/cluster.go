@@ -233,7 +233,8 @@ func ShardList(shards []int) string {
 		if last > i {
 			word += "-" + strconv.Itoa(shards[last])
 		}
-		words, i = append(words, word), last+1
+		words = append(words, word)
+		i = last + 1
 	}
 	if len(shards) == 1 {
 		return "shard " + words[0]

@@ -6,8 +6,7 @@ import (
 	"stockade/internal/testutil/fuzzing"
 )
 
-// FuzzTime reads times as documents have them. What is written of one is read as the same
-// moment.
+// FuzzTime checks that any timestamp that parses has the same value after it is formatted and parsed again.
 func FuzzTime(f *testing.F) {
 	for _, text := range []string{
 		"2026-11-27T18:00:00.123Z", "2026-11-27T18:00:00+01:00", "1970-01-01T00:00:00Z", "0001-01-01T00:00:00Z",
@@ -18,17 +17,17 @@ func FuzzTime(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var at Time
 		var err error
-		// An error quotes the text more than once, with escapes of four bytes: that took 65
-		// bytes for each.
+		// An error quotes the input several times, with four-byte escapes. That was measured at 65 bytes per input
+		// byte.
 		fuzzing.InProportion(t, text, 128, 32<<10, func() { err = at.UnmarshalText(text) })
 		if err != nil {
 			return
 		}
 		var again Time
 		err = again.UnmarshalText([]byte(at.String()))
-		// Beyond these years there is no text of RFC 3339, and the zero time.Time is none.
+		// RFC 3339 cannot represent other years, and year 1 contains the zero time.Time, which means "not set".
 		if year := at.Time().Year(); year > 1 && year < 10000 && (err != nil || again != at) {
-			t.Errorf("%q is %d, written as %s, which is %d (%v)", text, at, at, again, err)
+			t.Errorf("%q was parsed as %d and formatted as %s, which was parsed as %d (error %v), want the same time", text, at, at, again, err)
 		}
 	})
 }

@@ -391,7 +391,10 @@ func (a *Action) Validate() (errs []FieldError) {
 			errs = append(errs, FieldAt(pointer, "is allowed only when op is "+op))
 		}
 	}
-	changes, exchanges, returns, ships := a.Op == ActionChange, a.Op == ActionExchange, a.Op == ActionReturn, a.Op == ActionShip
+	changes := a.Op == ActionChange
+	exchanges := a.Op == ActionExchange
+	returns := a.Op == ActionReturn
+	ships := a.Op == ActionShip
 	only("extend or change", "/ttl_seconds", a.TTLSeconds != 0 && a.Op != ActionExtend && !changes)
 	only("confirm, change, exchange, return or ship", "/lines", len(a.Lines) > 0 && (a.Op == ActionCancel || a.Op == ActionExtend))
 	only("exchange", "/instead_of", len(a.InsteadOf) > 0 && !exchanges)
@@ -418,7 +421,8 @@ func (a *Action) Validate() (errs []FieldError) {
 		errs = append(errs, (&ExchangeRequest{Lines: a.Lines, InsteadOf: a.InsteadOf}).Validate()...)
 	}
 	if changes {
-		errs = append(errs, (&ChangeRequest{Lines: a.Lines, BuyerID: a.BuyerID, Reference: a.Reference, TTLSeconds: a.TTLSeconds}).Validate()...)
+		change := ChangeRequest{Lines: a.Lines, BuyerID: a.BuyerID, Reference: a.Reference, TTLSeconds: a.TTLSeconds}
+		errs = append(errs, change.Validate()...)
 	}
 	return errs
 }
@@ -513,7 +517,9 @@ func TotalOf(all []Availability) (t AvailabilityTotal) {
 	counted := make(map[string]bool, len(all))
 	for i := range all {
 		if a := &all[i]; !counted[a.SKU] {
-			counted[a.SKU], t.Available, t.InStock = true, t.Available+a.Available, t.InStock+a.InStock
+			counted[a.SKU] = true
+			t.Available += a.Available
+			t.InStock += a.InStock
 		}
 	}
 	return t

@@ -137,7 +137,7 @@ type PatchSKURequest struct {
 func NameIn(metadata json.RawMessage) (name string) {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(metadata, &members) == nil {
-		_ = json.Unmarshal(members["name"], &name) // it may be something else
+		_ = json.Unmarshal(members["name"], &name) // The member may be missing or may not be a string.
 	}
 	return name
 }
@@ -161,13 +161,13 @@ func (r *PatchSKURequest) Validate() (errs []FieldError) {
 	return append(errs, r.validateBundle()...)
 }
 
-// What a SKU has that says nothing of it.
+// These constants are the defaults of Policy.DefaultTTLSeconds and Policy.MaxTTLSeconds.
 const (
 	usualTTL   = 600
 	longestTTL = 2_592_000
 )
 
-// validateBundle refuses what a SKU with components has not: it would change nothing.
+// validateBundle rejects policy fields that have no effect on a bundle, and components that appear more than once.
 func (r *PatchSKURequest) validateBundle() (errs []FieldError) {
 	if len(r.Components) == 0 {
 		return nil
@@ -176,10 +176,17 @@ func (r *PatchSKURequest) validateBundle() (errs []FieldError) {
 		name  string
 		given bool
 	}{
-		{"safety_stock", r.SafetyStock != 0}, {"backorder_limit", r.BackorderLimit != 0}, {"expected_at", r.ExpectedAt != 0}, {"low_at", r.LowAt != 0},
-		{"max_per_buyer", r.MaxPerBuyer != 0}, {"default_ttl_seconds", r.DefaultTTLSeconds != 0 && r.DefaultTTLSeconds != usualTTL},
-		{"max_ttl_seconds", r.MaxTTLSeconds != 0 && r.MaxTTLSeconds != longestTTL}, {"late_confirm", r.LateConfirm == LateConfirmReject}, {"watch", r.Watch},
-		{"limit_group", r.LimitGroup != ""}, {"max_hold_seconds", r.MaxHoldSeconds != 0},
+		{"safety_stock", r.SafetyStock != 0},
+		{"backorder_limit", r.BackorderLimit != 0},
+		{"expected_at", r.ExpectedAt != 0},
+		{"low_at", r.LowAt != 0},
+		{"max_per_buyer", r.MaxPerBuyer != 0},
+		{"default_ttl_seconds", r.DefaultTTLSeconds != 0 && r.DefaultTTLSeconds != usualTTL},
+		{"max_ttl_seconds", r.MaxTTLSeconds != 0 && r.MaxTTLSeconds != longestTTL},
+		{"late_confirm", r.LateConfirm == LateConfirmReject},
+		{"watch", r.Watch},
+		{"limit_group", r.LimitGroup != ""},
+		{"max_hold_seconds", r.MaxHoldSeconds != 0},
 	} {
 		if f.given {
 			errs = append(errs, FieldAt("/"+f.name, "cannot be combined with components: set it on each component SKU instead"))

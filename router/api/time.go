@@ -43,7 +43,7 @@ func (t Time) AppendText(b []byte) ([]byte, error) {
 	if year < 0 || year > 9999 {
 		return at.AppendFormat(b, TimeLayout), nil
 	}
-	// Each answer has two of them, and by a layout they take four times as long.
+	// Every reservation response has two timestamps, and AppendFormat takes four times as long as this code.
 	hour, minute, second := at.Clock()
 	b = append(appendDigits(b, year, 1000), '-')
 	b = append(appendDigits(b, int(month), 10), '-')
@@ -55,8 +55,8 @@ func (t Time) AppendText(b []byte) ([]byte, error) {
 	return append(b, 'Z'), nil
 }
 
-// appendDigits appends a number that has no more digits than highest, which is a power
-// of ten, and leading zeros.
+// appendDigits appends n with leading zeros. highestPlace is the place value of the first digit, such as 100 for
+// three digits. n must fit in that many digits.
 func appendDigits(b []byte, n, highest int) []byte {
 	for ; highest > 0; highest /= 10 {
 		b = append(b, byte('0'+n/highest%10))
@@ -69,7 +69,7 @@ func (t Time) MarshalText() ([]byte, error) {
 	return t.AppendText(make([]byte, 0, len(TimeLayout)))
 }
 
-// errTime is what is wrong with a text that is not a time.
+// errInvalidTime is the error for text that is not an RFC 3339 timestamp.
 var errTime = errors.New("invalid RFC 3339 timestamp")
 
 // UnmarshalText parses an RFC 3339 timestamp and truncates it to milliseconds. It returns an error for any
@@ -86,8 +86,8 @@ func (t *Time) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// strictTime refuses what package time takes and RFC 3339 does not: an hour of
-// one digit, a comma before the fraction, an offset beyond a day.
+// isStrictRFC3339 reports whether a timestamp that package time has accepted is valid RFC 3339. Package time also
+// accepts a one-digit hour, a comma before the fraction, and a UTC offset that is out of range.
 func strictTime(parsed string) bool {
 	offset := parsed[len(parsed)-5:]
 	return parsed[13] == ':' && !strings.Contains(parsed, ",") &&

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// TestTime covers the one format in which times are written, and those that are
-// read.
+// TestTime checks the format in which times are written, and which formats are accepted.
 func TestTime(t *testing.T) {
 	at := time.Date(2026, 11, 27, 18, 0, 0, 5_999_999, time.UTC)
 	text, err := json.Marshal(struct {
@@ -16,7 +15,7 @@ func TestTime(t *testing.T) {
 		None Time `json:"none,omitzero"`
 	}{At: TimeOf(at.In(time.FixedZone("", 3600)))})
 	if err != nil || string(text) != `{"at":"2026-11-27T18:00:00.005Z"}` {
-		t.Errorf("wrote %s, %v", text, err)
+		t.Errorf("Marshal returned %s, %v, want only the set time, in UTC with milliseconds", text, err)
 	}
 	for text, want := range map[string]Time{
 		"2026-11-27T18:00:00.005Z":         TimeOf(at),
@@ -28,22 +27,22 @@ func TestTime(t *testing.T) {
 	} {
 		var got Time
 		if err := got.UnmarshalText([]byte(text)); err != nil || got != want {
-			t.Errorf("%s: %s, %v", text, got, err)
+			t.Errorf("parsing %s returned %s, %v, want %s", text, got, err, want)
 		}
 	}
 	for _, text := range []string{"", "now", "2026-11-27", "2026-11-27T18:00:00", "2026-11-27 18:00:00Z", "2026-13-27T18:00:00Z", "2026-11-27T1:00:00Z",
 		"2026-11-27T18:00:00,5Z", "2026-11-27T18:00:00+24:00", "2026-11-27T18:00:00+01:60"} {
 		var got Time
 		if err := got.UnmarshalText([]byte(text)); err == nil {
-			t.Errorf("%q was read as %s", text, got)
+			t.Errorf("%q was parsed as %s, want an error", text, got)
 		}
 	}
 	if !Time(0).Time().IsZero() || TimeOf(time.Time{}) != 0 || TimeOf(at).Time() != at.Truncate(time.Millisecond) {
-		t.Error("the zero time or the way back is wrong")
+		t.Error("converting between Time and time.Time does not preserve the zero time or the milliseconds")
 	}
 }
 
-// TestAppendTextIsTheLayout compares with package time over all of it.
+// TestAppendTextMatchesTimeLayout compares AppendText with package time, for extreme and random times.
 func TestAppendTextIsTheLayout(t *testing.T) {
 	moments := []int64{0, 1, -1, 999, 1_000, -62_135_596_800_000, 253_402_300_799_999, 253_402_300_800_000, 1 << 62, -(1 << 62)}
 	for range 10_000 {
@@ -52,7 +51,7 @@ func TestAppendTextIsTheLayout(t *testing.T) {
 	for _, ms := range moments {
 		want := time.UnixMilli(ms).UTC().Format(TimeLayout)
 		if got := Time(ms).String(); got != want {
-			t.Fatalf("%d: %s, want %s", ms, got, want)
+			t.Fatalf("Time(%d) is formatted as %s, want %s", ms, got, want)
 		}
 	}
 }
@@ -61,7 +60,7 @@ func BenchmarkAppendText(b *testing.B) {
 	var buf [64]byte
 	for i := Time(1_700_000_000_000); b.Loop(); i++ {
 		if out, _ := i.AppendText(buf[:0]); len(out) != len(TimeLayout) {
-			b.Fatal(string(out))
+			b.Fatalf("AppendText returned %q, want %d bytes", out, len(TimeLayout))
 		}
 	}
 }

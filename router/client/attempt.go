@@ -20,27 +20,27 @@ import (
 )
 
 const (
-	// answerSlack is how much longer than the server the client waits, so that
-	// the server's answer arrives first.
+	// responseGracePeriod is how long the client keeps waiting after the server's deadline, so that the server's
+	// own timeout response can arrive.
 	answerSlack = 500 * time.Millisecond
-	// longestTimeout is the most that the API lets a request ask for.
+	// maxRequestTimeout is the longest timeout that the API accepts.
 	longestTimeout = 30 * time.Second
-	// maxAnswer limits an answer: a thousand carts of 32 lines have 4 MiB.
+	// maxResponseBytes limits the size of a response body. A batch of 1,000 carts with 32 lines each takes 4 MiB.
 	maxAnswer = 16 << 20
 )
 
-// request is an HTTP request without a node.
+// request is an HTTP request that can be sent to any node.
 type request struct {
 	method  string
 	path    string
 	key     string
 	body    []byte
-	timeout time.Duration // for the server
-	ifMatch int64         // the only revision to change; 0: any
-	create  bool          // only if it does not exist
+	timeout time.Duration // The timeout that the server should apply.
+	ifMatch int64         // The revision that the reservation must have, or 0 for any.
+	create  bool          // The request must fail if the resource exists.
 }
 
-// answer is the answer to a request. Without one, status is 0 and err has the
+// rawResponse is the undecoded result of an HTTP request. If no response arrived, status is 0 and err is the
 // reason.
 type answer struct {
 	status     int
@@ -48,11 +48,12 @@ type answer struct {
 	retryAfter time.Duration
 	requestID  string
 	err        error
-	unsent     bool // there was no connection to the node
+	unsent     bool // The request was certainly not sent.
 }
 
-// send does an exchange for a call, and records whether the node answers, unless
-// the caller canceled it. It checks the node if there is no response after probeDelay.
+// send sends one attempt to a node, and records whether the node responded. A cancellation by the caller does not
+// count as a failure of the node. If there is no response after probeDelay, send checks whether the node is
+// responsive.
 func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.Duration) answer {
 	attempt, abandon := context.WithCancelCause(ctx)
 	defer abandon(nil)
@@ -69,6 +70,7 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 	return a
 }
 
+// roundTrip sends an HTTP request to a node and reads the response. It does not update the node's health.
 func (c *Client) exchange(ctx context.Context, n *node, r *request) (a answer) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout+answerSlack)
 	defer cancel()
@@ -109,7 +111,7 @@ func (c *Client) exchange(ctx context.Context, n *node, r *request) (a answer) {
 	return a
 }
 
-// dialing reports whether a request got a connection. Only then it may have been sent.
+// connectionTrace records whether a request obtained a connection. Without a connection, it cannot have been sent.
 type dialing struct{ asked, got atomic.Bool }
 
 func (d *dialing) watch(ctx context.Context) context.Context {
@@ -119,58 +121,63 @@ func (d *dialing) watch(ctx context.Context) context.Context {
 	})
 }
 
-// failed reports whether there was no connection. A Config.HTTP may not call the hooks. A dial error alone proves
-// nothing, because net/http dials again if a reused connection breaks after the request was sent.
+// neverConnected reports whether a request that failed with err certainly had no connection. A custom Config.HTTP
+// may not call the trace hooks. A dial error alone proves nothing, because net/http dials again if a reused
+// connection breaks after the request was sent.
 func (d *dialing) failed(err error) bool {
 	dial, ok := errors.AsType[*net.OpError](err)
 	return !d.got.Load() && (d.asked.Load() || ok && dial.Op == "dial")
 }
 
-// misconfigured reports whether a connection fails until somebody changes the settings of the client or the node:
-// one of them does not trust the other's certificate, or does not use TLS.
+// isTLSMisconfigured reports whether the client does not trust the node's certificate, or the node does not use
+// TLS. Such an error persists until the configuration of the client or the node changes.
 func misconfigured(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	return untrusted || errors.Is(err, http.ErrSchemeMismatch)
 }
 
-// maxRetryAfter limits the seconds in a Retry-After header; no call waits
-// longer.
+// maxRetryAfterSeconds caps the delay that the client accepts from a Retry-After header.
 const maxRetryAfter = 3600
 
-// verdict is the result of one attempt.
+// attemptResult is the classified result of one attempt.
 type verdict struct {
 	kind       kind
 	problem    *api.Problem
-	retryAfter time.Duration // 0 if the server names none
+	retryAfter time.Duration // It is 0 if the response has no Retry-After header.
 	err        error
 	node       *node
 	requestID  string
-	foreign    bool // a proxy has answered, which may have passed the request on whatever it says
+	// The response came from a proxy, which may have forwarded the request whatever its status says.
+	foreign bool
 }
 
-// unsure reports whether the outcome of a call is unknown after this attempt.
+// leavesOutcomeUnknown reports whether the outcome of a call is unknown after this attempt, given whether it was
+// unknown before.
 func (v *verdict) unsure(before bool) bool {
 	switch {
 	case v.kind == unknown || v.foreign:
 		return true
-	case v.kind == refused: // earlier attempts got the same, unless it is about the token
+	case v.kind == refused:
+		// Earlier attempts would have been rejected too, unless the rejection is about the API token.
 		return before && (v.problem.Status == http.StatusUnauthorized || v.problem.Status == http.StatusForbidden)
 	}
 	return before
 }
 
+// attemptOutcome determines whether and how the client retries after an attempt.
 type kind uint8
 
 const (
-	done      kind = iota // success
-	refused               // a final refusal
-	notDone               // nothing was done: retry after a pause
-	elsewhere             // nothing was done: retry at once at another node
-	hopeless              // the same, and it will fail there again
-	unknown               // it may have been done: retry with the same key
+	done      kind = iota
+	refused        // The rejection is final.
+	notDone        // The attempt had no effect. Retry after a delay.
+	elsewhere      // The request was not sent. Retry immediately on another node.
+	hopeless       // The request was not sent, and would fail again on the same node.
+	unknown        // The attempt may have taken effect. Retry with the same key.
 )
 
-// judge classifies an answer by the API's contract, and decodes its problem.
+// classify determines the outcome of an attempt by the API's retry rules, and decodes the problem in an error
+// response.
 func (a *answer) judge(n *node) verdict {
 	v := verdict{node: n, err: a.err, retryAfter: a.retryAfter, requestID: a.requestID}
 	switch {
@@ -190,8 +197,7 @@ func (a *answer) judge(n *node) verdict {
 	v.kind = kindOf(a.status)
 	var p api.Problem
 	if err := json.Unmarshal(a.body, &p); err != nil || p.Code == "" || p.Status != a.status {
-		// This was not a node but something in between, such as a proxy: only
-		// the status is known.
+		// The response came from an intermediary such as a proxy, so only its status is meaningful.
 		p = api.Problem{Status: a.status, Code: "http-" + strconv.Itoa(a.status), Detail: fmt.Sprintf("%.200q", a.body)}
 		v.foreign = true
 	}
@@ -199,7 +205,7 @@ func (a *answer) judge(n *node) verdict {
 	return v
 }
 
-// kindOf classifies a status other than success.
+// outcomeOfErrorStatus returns the outcome of an attempt that got a status other than 2xx.
 func kindOf(status int) kind {
 	switch {
 	case status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable:

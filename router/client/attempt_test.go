@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// If a reused connection breaks, net/http sends the request again on a new one. The error of that dial does not mean
-// that the request was never sent.
+// TestDialErrorAfterConnection checks that a dial error does not always count as an unsent request. If a reused
+// connection breaks, net/http sends the request again on a new connection, and that dial can fail.
 func TestDialErrorAfterConnection(t *testing.T) {
 	dialErr := &net.OpError{Op: "dial", Err: errors.New("connection refused")}
 	var d dialing

@@ -6,15 +6,16 @@ import (
 	"time"
 )
 
-// A budget limits the load by retries: each first attempt earns a part of a retry, and some
-// are free per second. When it is used up, retries wait until they are earned. The idea is
-// from Finagle's RetryBudget, which refuses instead.
+// These constants configure the retry budget.
 const (
-	budgetShare = 0.5   // retries earned by a first attempt
-	budgetRate  = 10.0  // free retries per second
-	budgetMost  = 1_000 // most retries saved: enough for two thousand calls during one election
+	budgetShare = 0.5
+	budgetRate  = 10.0
+	budgetMost  = 1_000 // This is enough to retry 1,000 calls during one election.
 )
 
+// retryBudget is a token bucket that limits the load from retries. Each first attempt earns a fraction of a retry,
+// and some retries are added every second. When the budget is used up, a retry waits until it has been earned. The
+// idea comes from Finagle's RetryBudget, which rejects such retries instead.
 type budget struct {
 	mu     sync.Mutex
 	tokens float64
@@ -23,16 +24,16 @@ type budget struct {
 
 func newBudget(now time.Time) *budget { return &budget{tokens: budgetMost, at: now} }
 
-// earn counts a first attempt.
+// recordFirstAttempt adds the fraction of a retry that a first attempt earns.
 func (b *budget) earn() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.tokens = min(b.tokens+budgetShare, budgetMost)
 }
 
-// take spends a retry, and returns how long to wait for it. If that is beyond the deadline,
-// ok is false and it costs nothing: calls that give up during an outage must not delay
-// those after it.
+// reserveRetry takes one retry from the budget, and returns how long the caller must wait before using it. If the
+// wait would pass the deadline, ok is false and nothing is taken. Calls that give up during an outage therefore do
+// not delay later calls.
 func (b *budget) take(now, deadline time.Time) (wait time.Duration, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -48,14 +49,14 @@ func (b *budget) take(now, deadline time.Time) (wait time.Duration, ok bool) {
 	return wait, true
 }
 
-// Pauses before a retry.
+// These constants bound the backoff before a retry.
 const (
-	minBackoff = 20 * time.Millisecond // about the time in which a node detects that another is gone
-	maxBackoff = time.Second           // about the time of an election
+	minBackoff = 20 * time.Millisecond // About the time that a node needs to detect that another has failed.
+	maxBackoff = time.Second           // About the duration of a leader election.
 )
 
-// backoff is the pause before the next attempt: random, up to twice the previous maximum,
-// so that clients that failed together don't retry together.
+// backoff returns a random delay before the next attempt. The upper bound doubles with each attempt, up to
+// maxBackoff. The jitter keeps clients that failed together from retrying together.
 func backoff(attempts int) time.Duration {
 	longest := maxBackoff
 	if attempts < 6 {
@@ -64,7 +65,7 @@ func backoff(attempts int) time.Duration {
 	return rand.N(longest) + 1
 }
 
-// later is the pause if the server names one: at least that, and up to half as much more.
+// jitterRetryAfter returns a random delay between 1 and 1.5 times the server's Retry-After value.
 func later(retryAfter time.Duration) time.Duration {
 	return retryAfter + rand.N(retryAfter/2+1)
 }

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// call is one call of a method, with the results of its attempts. Only one
-// goroutine uses it.
+// call holds the retry state of one call of a client method. Only one goroutine uses it.
 type call struct {
 	c        *Client
 	op       string
@@ -16,27 +15,29 @@ type call struct {
 	ctx      context.Context
 	end      context.CancelFunc
 
-	reads    bool // it changes nothing, so its outcome is never unknown
-	patches  bool // it has no key, so a refusal says nothing of earlier attempts
+	reads bool // The call changes nothing, so its outcome is never unknown.
+	// The call has no idempotency key, so a rejection says nothing about earlier attempts.
+	patches  bool
 	attempts int
-	hopeless int  // the last attempts that were
-	unsure   bool // an attempt has an unknown outcome
+	hopeless int  // The number of consecutive attempts with outcomeUnsendable.
+	unsure   bool // An earlier attempt may have taken effect.
 	last     verdict
 }
 
-// begin starts a call. The caller must call its end.
+// newCall starts a call. The caller must call its cancel function.
 func (c *Client) begin(ctx context.Context, op, key string) *call {
 	k := &call{c: c, op: op, key: key, began: time.Now()}
-	var limited bool
-	if k.deadline, limited = ctx.Deadline(); !limited {
+	deadline, hasDeadline := ctx.Deadline()
+	k.deadline = deadline
+	if !hasDeadline {
 		k.deadline = k.began.Add(c.timeout)
 	}
 	k.ctx, k.end = context.WithDeadline(ctx, k.deadline)
 	return k
 }
 
-// insist makes attempts until one has a final answer or the call's time is over.
-// The error is an *Error.
+// runWithRetries makes attempts until one succeeds, one fails definitively, or the call runs out of time. Any error
+// is an *Error.
 func (k *call) insist(attempt func(*call) verdict) error {
 	k.c.budget.earn()
 	for {
@@ -46,14 +47,15 @@ func (k *call) insist(attempt func(*call) verdict) error {
 		v := attempt(k)
 		k.attempts++
 		k.last = v
-		k.unsure = !k.reads && v.unsure(k.unsure) || k.patches && k.unsure
+		k.unsure = (!k.reads && v.unsure(k.unsure)) || (k.patches && k.unsure)
 		switch v.kind {
 		case done:
 			return nil
 		case refused:
 			return k.fail(nil)
 		case hopeless:
-			if k.hopeless++; k.hopeless >= k.c.nodes.size() {
+			k.hopeless++
+			if k.hopeless >= k.c.nodes.size() {
 				return k.fail(nil)
 			}
 		default:
@@ -73,7 +75,7 @@ func (k *call) insist(attempt func(*call) verdict) error {
 	}
 }
 
-// over returns why no further attempt is made, or nil.
+// abortReason returns an error if the client is closed or the call's context has ended. Otherwise, it returns nil.
 func (k *call) over() error {
 	if k.c.life.Err() != nil {
 		return ErrClosed
@@ -81,6 +83,7 @@ func (k *call) over() error {
 	return k.ctx.Err()
 }
 
+// retryDelay returns how long to wait before the attempt that follows the given result.
 func (k *call) wait(v verdict) time.Duration {
 	switch {
 	case v.retryAfter > 0:
@@ -92,11 +95,18 @@ func (k *call) wait(v verdict) time.Duration {
 	}
 }
 
-// fail returns the error of a failed call.
+// newError returns the *Error of a failed call.
 func (k *call) fail(cause error) error {
 	e := &Error{
-		Op: k.op, Problem: k.last.problem, Unknown: k.unsure, Final: k.last.kind == refused && !k.unsure, Key: k.key,
-		Attempts: k.attempts, Took: time.Since(k.began), Err: cause, RequestID: k.last.requestID,
+		Op:        k.op,
+		Problem:   k.last.problem,
+		Unknown:   k.unsure,
+		Final:     k.last.kind == refused && !k.unsure,
+		Key:       k.key,
+		Attempts:  k.attempts,
+		Took:      time.Since(k.began),
+		Err:       cause,
+		RequestID: k.last.requestID,
 	}
 	if k.last.node != nil {
 		e.Node = k.last.node.base
@@ -107,7 +117,7 @@ func (k *call) fail(cause error) error {
 	return e
 }
 
-// left is the server's time for the next attempt.
+// nextAttemptTimeout returns the timeout that the server should apply to the next attempt.
 func (k *call) left() time.Duration {
 	return min(time.Until(k.deadline), k.c.attemptTimeout)
 }
@@ -117,8 +127,7 @@ func (k *call) probeDelay() time.Duration {
 	return probeDelay(k.deadline.Sub(k.began))
 }
 
-// once makes one attempt as a request of its own, and returns the body of the
-// answer.
+// sendUnbatched makes one attempt with a request of its own, and returns the result and the response body.
 func (k *call) once(r *request) (verdict, []byte) {
 	n := k.c.nodes.pick(time.Now(), k.last.node)
 	a := k.c.send(k.ctx, n, r, k.probeDelay())

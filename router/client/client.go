@@ -22,16 +22,15 @@ const (
 	DefaultTimeout = 10 * time.Second
 	// DefaultAttemptTimeout is the default of [Config.AttemptTimeout]. It equals the server's default deadline.
 	DefaultAttemptTimeout = 2 * time.Second
-	// maxBatch is how many calls share a request, and batches how many requests with reservations, and as many
-	// with actions, are in flight. More concurrent calls wait for each other.
+	// maxBatchSize limits the calls that share a request. maxBatchesInFlight limits the concurrent requests of each
+	// batcher. Further calls wait for the next batch.
 	maxBatch = 256
 	batches  = 2
-	// connsPerNode is how many idle connections are kept per node: enough for both kinds of
-	// batches, and for requests that wait for units.
+	// maxIdleConnsPerNode is enough for the requests of both batchers, and for requests that wait for units.
 	connsPerNode = 64
 	dialTimeout  = time.Second
-	// idleTimeout is shorter than the server's, so that no request is sent into a closing
-	// connection.
+	// idleTimeout is shorter than the server's idle timeout, so that no request is sent on a connection that the
+	// server is closing.
 	idleTimeout = 90 * time.Second
 )
 
@@ -68,16 +67,16 @@ type Client struct {
 	timeout        time.Duration
 	attemptTimeout time.Duration
 	http           *http.Client
-	authorization  []string // value of the header; nil: none
+	authorization  []string // The Authorization header, or nil if there is no token.
 	nodes          *nodeList
 	budget         *budget
 	reserves       lane[api.ReserveBatchItem]
 	actions        lane[api.Action]
 
-	life     context.Context // ends with Close
+	life     context.Context // Close cancels this context.
 	close    context.CancelFunc
-	lost     chan struct{} // signals that a node could not be reached
-	followed chan struct{} // closed when follow has returned
+	lost     chan struct{} // Signals that a node could not be reached.
+	followed chan struct{} // It is closed when runDiscovery has returned.
 }
 
 // New returns a [Client] for the given configuration. It does not wait for a connection, and returns an error
@@ -95,7 +94,7 @@ func New(cfg Config) (*Client, error) {
 		nodes: nodes, budget: newBudget(time.Now()),
 		lost: make(chan struct{}, 1), followed: make(chan struct{}),
 	}
-	if cfg.Token != "" { // validate has trimmed it
+	if cfg.Token != "" { // validateAndSetDefaults has trimmed the token.
 		c.authorization = []string{"Bearer " + cfg.Token}
 	}
 	c.life, c.close = context.WithCancel(context.Background())
@@ -109,7 +108,7 @@ func New(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// newHTTP is the default of Config.HTTP.
+// newDefaultHTTPClient returns the HTTP client that is used if Config.HTTP is nil.
 func newHTTP(t *tls.Config) *http.Client {
 	dialer := net.Dialer{Timeout: dialTimeout}
 	return &http.Client{CheckRedirect: keepMethod, Transport: &http.Transport{
@@ -123,7 +122,7 @@ func newHTTP(t *tls.Config) *http.Client {
 }
 
 // offerOnlyHTTP1 returns a copy of a TLS configuration, which may be nil, that does not offer HTTP/2. Nodes serve
-// HTTP/1.1 faster, and the transport of newHTTP supports no other protocol.
+// HTTP/1.1 faster, and the default transport supports no other protocol.
 func offerOnlyHTTP1(original *tls.Config) *tls.Config {
 	config := new(tls.Config)
 	if original != nil {
@@ -133,7 +132,8 @@ func offerOnlyHTTP1(original *tls.Config) *tls.Config {
 	return config
 }
 
-// keepMethod follows no redirect that turns a change into a GET, whose answer would count for it.
+// blockMethodChangingRedirect stops a redirect that would turn a write into a GET request. The response to the GET
+// would be mistaken for the result of the write.
 func keepMethod(next *http.Request, via []*http.Request) error {
 	if next.Method != via[0].Method {
 		return http.ErrUseLastResponse
@@ -145,7 +145,8 @@ func (c *Config) validate() error {
 	if c.Timeout < 0 || c.AttemptTimeout < 0 {
 		return errors.New("invalid client configuration: Timeout and AttemptTimeout must not be negative")
 	}
-	if c.Token = strings.TrimSpace(c.Token); strings.ContainsFunc(c.Token, unicode.IsControl) {
+	c.Token = strings.TrimSpace(c.Token)
+	if strings.ContainsFunc(c.Token, unicode.IsControl) {
 		return errors.New("invalid API token: it must be a single line without control characters")
 	}
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
@@ -167,7 +168,7 @@ func (c *Client) Close() {
 // Nodes returns the base URLs of the nodes that the client currently uses.
 func (c *Client) Nodes() []string { return c.nodes.bases() }
 
-// wake makes the client ask for the nodes soon.
+// triggerDiscovery makes the client refresh its list of nodes soon.
 func (c *Client) wake() {
 	select {
 	case c.lost <- struct{}{}:
@@ -183,7 +184,7 @@ func (c *Client) wake() {
 func NewKey() string {
 	id, err := uuid.NewV7()
 	if err != nil {
-		panic(err) // the system has no random numbers
+		panic(err) // The system's random number generator has failed.
 	}
 	return id.String()
 }

@@ -20,8 +20,8 @@ import (
 
 var one = api.ReserveRequest{SKU: "demo", Quantity: 1}
 
-// TestCallsShareRequests makes a hundred concurrent calls: the first is sent alone, the
-// others form the next batches, and each call gets its own answer.
+// TestCallsShareRequests makes 100 concurrent calls. The first call must be sent alone, and the others must form
+// the next batches. Each call must get its own result.
 func TestCallsShareRequests(t *testing.T) {
 	for _, row := range []struct {
 		size  int
@@ -35,7 +35,7 @@ func TestCallsShareRequests(t *testing.T) {
 				calls.Go(func() {
 					key := fmt.Sprint("key-", i)
 					if r, err := c.Reserve(t.Context(), key, one); err != nil || r.ID != key {
-						t.Errorf("%s: %+v, %v", key, r, err)
+						t.Errorf("Reserve with the key %s returned %+v, %v, want the reservation of that key", key, r, err)
 					}
 				})
 			}
@@ -50,13 +50,13 @@ func TestCallsShareRequests(t *testing.T) {
 				sizes = append(sizes, len(q.keys))
 			}
 			if !slices.Equal(sizes, row.sizes) {
-				t.Errorf("requests of %v items", sizes)
+				t.Errorf("got batches of the sizes %v, want %v", sizes, row.sizes)
 			}
 		})
 	}
 }
 
-// TestRetries covers the contract: what is retried, when, and with which key.
+// TestRetries checks which failures are retried, after what delay, and with which idempotency key.
 func TestRetries(t *testing.T) {
 	stale := fakeReply{status: http.StatusOK, body: "{"}
 	busy := problem(http.StatusServiceUnavailable, "overloaded")
@@ -66,7 +66,7 @@ func TestRetries(t *testing.T) {
 		first    []fakeReply
 		requests int
 		from, to time.Duration
-		want     error // nil: a reservation
+		want     error // If it is nil, the call must succeed.
 	}{
 		{"served", nil, 1, 0, 0, nil},
 		{"refused", []fakeReply{problem(409, "insufficient-stock")}, 1, 0, 0, InsufficientStock},
@@ -83,32 +83,32 @@ func TestRetries(t *testing.T) {
 			began := time.Now()
 			r, err := c.Reserve(t.Context(), "", one)
 			if row.want == nil && err != nil || row.want != nil && !errors.Is(err, row.want) || (r == nil) == (err == nil) {
-				t.Errorf("%s: %v", row.name, err)
+				t.Errorf("%s: Reserve returned %+v, %v, want the error %v", row.name, r, err, row.want)
 			}
 			if errors.Is(err, ErrUnknown) || errors.Is(err, ErrNothingDone) {
-				t.Errorf("%s: an answer that stands is taken for an open one: %v", row.name, err)
+				t.Errorf("%s: got the error %v, want a definitive result", row.name, err)
 			}
 			all := f.requests()
 			if took := time.Since(began); len(all) != row.requests || took < row.from || took > row.to {
-				t.Errorf("%s: %d requests in %v", row.name, len(all), took)
+				t.Errorf("%s: got %d requests in %v, want %d in %v to %v", row.name, len(all), took, row.requests, row.from, row.to)
 			}
 			for _, q := range all {
 				if len(q.key) != 36 || q.key != all[0].key {
-					t.Errorf("%s: the key %q after %q", row.name, q.key, all[0].key)
+					t.Errorf("%s: got the key %q after %q, want the same UUID in every attempt", row.name, q.key, all[0].key)
 				}
 			}
 		})
 	}
 }
 
-// TestGivingUp covers calls that end without a final answer.
+// TestRetriesUntilTimeout checks the error of a call that runs out of time without a definitive response.
 func TestGivingUp(t *testing.T) {
 	unknown, busy := problem(504, "outcome-unknown"), problem(503, "overloaded")
 	for _, row := range []struct {
-		name   string
-		reply  func(q *fakeRequest) fakeReply
-		want   error
-		problm string
+		name  string
+		reply func(q *fakeRequest) fakeReply
+		want  error
+		code  string
 	}{
 		{"never known", func(*fakeRequest) fakeReply { return unknown }, ErrUnknown, "outcome-unknown"},
 		{"never done", func(*fakeRequest) fakeReply { return busy }, ErrNothingDone, "overloaded"},
@@ -126,32 +126,32 @@ func TestGivingUp(t *testing.T) {
 			_, err := c.Reserve(t.Context(), "k", one)
 			var e *Error
 			if !errors.Is(err, row.want) || !errors.As(err, &e) || e.Final || e.Key != "k" || e.Attempts != len(f.requests()) || e.Attempts < 2 {
-				t.Errorf("%s: %v", row.name, err)
+				t.Errorf("%s: got the error %v, want %v with the key k and every attempt counted", row.name, err, row.want)
 			}
 			if took := time.Since(began); took > 3*time.Second || took < 2*time.Second {
-				t.Errorf("%s: gave up after %v", row.name, took)
+				t.Errorf("%s: gave up after %v, want 2s to 3s", row.name, took)
 			}
-			if (e.Problem == nil) != (row.problm == "") || e.Problem != nil && e.Problem.Code != row.problm {
-				t.Errorf("%s: %+v", row.name, e.Problem)
+			if (e.Problem == nil) != (row.code == "") || e.Problem != nil && e.Problem.Code != row.code {
+				t.Errorf("%s: got the problem %+v, want the code %q", row.name, e.Problem, row.code)
 			}
 			if said := err.Error(); strings.Contains(said, "retry with idempotency key k") != errors.Is(err, ErrUnknown) || !strings.Contains(said, "n1:1") {
-				t.Errorf("%s: %s", row.name, said)
+				t.Errorf("%s: got the message %q, want the node, and the key only for an unknown outcome", row.name, said)
 			}
 		})
 	}
 }
 
-// TestLostCancellation: a reservation may have been canceled by its key although no answer came.
+// TestLostCancellation checks that CancelKey reports an unknown outcome if its response is lost.
 func TestLostCancellation(t *testing.T) {
 	f := &fakeNodes{reply: func(*fakeRequest) fakeReply { return fakeReply{err: errBroken} }}
 	inBubble(t, Config{Timeout: time.Second}, f, func(t *testing.T, c *Client) {
 		if _, err := c.CancelKey(t.Context(), "order", ""); !errors.Is(err, ErrUnknown) {
-			t.Error(err)
+			t.Errorf("CancelKey returned %v, want ErrUnknown", err)
 		}
 	})
 }
 
-// TestItemsAreJudgedAlone has a batch whose items end differently: only the open ones are
+// TestBatchItemsAreRetriedSeparately checks that only the items of a batch that have no definitive result are
 // retried.
 func TestItemsAreJudgedAlone(t *testing.T) {
 	seen := make(map[string]int)
@@ -182,7 +182,7 @@ func TestItemsAreJudgedAlone(t *testing.T) {
 	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
 		c.reserves.most, c.actions.most = 1, 1
 		var first sync.WaitGroup
-		first.Go(func() { // is sent alone; the others then form a batch
+		first.Go(func() { // This call is sent alone, so that the others form a batch.
 			if _, err := c.Reserve(t.Context(), "first", one); err != nil {
 				t.Error(err)
 			}
@@ -199,16 +199,16 @@ func TestItemsAreJudgedAlone(t *testing.T) {
 			case keys[i] == "sold-out" && errors.Is(r.Err, InsufficientStock) && r.Reservation == nil:
 			case keys[i] != "sold-out" && r.Err == nil && r.Reservation.ID == keys[i]:
 			default:
-				t.Errorf("%s: %+v", keys[i], r)
+				t.Errorf("%s: got %+v, want a reservation for every key except sold-out", keys[i], r)
 			}
 		}
 		if seen["fine"] != 1 || seen["sold-out"] != 1 || seen["busy"] != 2 || seen["open"] != 2 || seen["empty"] != 2 {
-			t.Errorf("sent %v", seen)
+			t.Errorf("got the attempts %v, want one each for fine and sold-out, and two for the others", seen)
 		}
 	})
 }
 
-// TestBatchesThatFailAsAWhole has answers that concern the whole batch.
+// TestFailedBatchIsRetried checks that all items are retried after a failure that affects the whole batch.
 func TestBatchesThatFailAsAWhole(t *testing.T) {
 	for name, bad := range map[string]fakeReply{
 		"broken":           {err: errBroken},
@@ -233,17 +233,18 @@ func TestBatchesThatFailAsAWhole(t *testing.T) {
 			}
 			for i, r := range c.ReserveAll(t.Context(), items) {
 				if r.Err != nil || r.Reservation.ID != items[i].IdempotencyKey {
-					t.Errorf("%s: %d: %+v", name, i, r)
+					t.Errorf("%s: item %d has the result %+v, want its own reservation", name, i, r)
 				}
 			}
 			if !failed {
-				t.Errorf("%s: there was no batch", name)
+				t.Errorf("%s: the client sent no batch, want one", name)
 			}
 		})
 	}
 }
 
-// TestCallsEndWithTheirContext: a call that was sent may have been done, others were not.
+// TestCallsEndWithTheirContext checks that a canceled call has an unknown outcome if it was sent, and no effect if
+// it was still queued.
 func TestCallsEndWithTheirContext(t *testing.T) {
 	f := &fakeNodes{takes: time.Second, reply: reserved}
 	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
@@ -264,17 +265,17 @@ func TestCallsEndWithTheirContext(t *testing.T) {
 		cancel()
 		calls.Wait()
 		if !errors.Is(errs["sent"], ErrUnknown) || !errors.Is(errs["sent"], context.Canceled) || !errors.Is(errs["waiting"], ErrNothingDone) {
-			t.Errorf("%v", errs)
+			t.Errorf("got the errors %v, want ErrUnknown for the sent call and ErrNothingDone for the waiting call", errs)
 		}
 		time.Sleep(5 * time.Second)
 		if all := f.requests(); len(all) != 1 || all[0].key != "sent" {
-			t.Errorf("%d requests", len(all))
+			t.Errorf("got %d requests, want only the one that was sent before the cancellation", len(all))
 		}
 	})
 }
 
-// TestWhoWaitsGoesAlone: a request that waits for units delays no other, and gets more
-// time.
+// TestWaitingReserveIsNotBatched checks that a request that waits for units is sent alone and gets a longer
+// timeout.
 func TestWhoWaitsGoesAlone(t *testing.T) {
 	f := &fakeNodes{takes: 5 * time.Second, reply: reserved}
 	inBubble(t, Config{Timeout: time.Minute}, f, func(t *testing.T, c *Client) {
@@ -292,16 +293,16 @@ func TestWhoWaitsGoesAlone(t *testing.T) {
 		calls.Wait()
 		for _, q := range f.requests() {
 			if q.path != reservations || q.timeout != 10*time.Second {
-				t.Errorf("%s with %v", q.path, q.timeout)
+				t.Errorf("got a request for %s with the timeout %v, want a single reservation with 10s", q.path, q.timeout)
 			}
 		}
 		if n := len(f.requests()); n != 3 {
-			t.Errorf("%d requests", n)
+			t.Errorf("got %d requests, want 3", n)
 		}
 	})
 }
 
-// TestActions covers the requests of each method, single and in batches.
+// TestActions checks the requests that the action methods send, both alone and in a batch.
 func TestActions(t *testing.T) {
 	f := &fakeNodes{takes: time.Millisecond, reply: func(q *fakeRequest) fakeReply {
 		a := reserved(q)
@@ -326,7 +327,7 @@ func TestActions(t *testing.T) {
 		}
 		for i, step := range steps {
 			if _, err := step(); err != nil {
-				t.Errorf("step %d: %v", i, err)
+				t.Errorf("step %d returned %v, want success", i, err)
 			}
 		}
 		var calls sync.WaitGroup
@@ -355,17 +356,18 @@ func TestActions(t *testing.T) {
 			got = append(got, fmt.Sprintf("%s %s %s %s%s", q.method, q.path, q.key, q.ifMatch, q.body))
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("sent\n%s", strings.Join(got, "\n"))
+			t.Errorf("the client sent\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	})
 }
 
-// TestReadsHaveNoUnknownOutcome: a read that fails did nothing.
+// TestReadsHaveNoUnknownOutcome checks that a failed read returns ErrNothingDone. It also checks that a read
+// encodes the SKU in its path.
 func TestReadsHaveNoUnknownOutcome(t *testing.T) {
 	f := &fakeNodes{reply: func(*fakeRequest) fakeReply { return fakeReply{err: errBroken} }}
 	inBubble(t, Config{Timeout: time.Second}, f, func(t *testing.T, c *Client) {
 		if _, err := c.StrongAvailability(t.Context(), "demo"); !errors.Is(err, ErrNothingDone) || !errors.Is(err, errBroken) {
-			t.Error(err)
+			t.Errorf("StrongAvailability returned %v, want ErrNothingDone with the network error", err)
 		}
 	})
 	f = &fakeNodes{reply: func(q *fakeRequest) fakeReply {
@@ -374,12 +376,12 @@ func TestReadsHaveNoUnknownOutcome(t *testing.T) {
 	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
 		a, err := c.Availability(t.Context(), "a b")
 		if err != nil || a.Available != 7 || a.SKU != "/v1/skus/~YSBi/availability" {
-			t.Errorf("%+v, %v", a, err)
+			t.Errorf("Availability returned %+v, %v, want 7 units from the path with the encoded SKU", a, err)
 		}
 	})
 }
 
-// TestWaitingRoom covers what a shop asks for when it lets visitors in.
+// TestWaitingRoom checks the requests of Admission and PurchaseToken.
 func TestWaitingRoom(t *testing.T) {
 	f := &fakeNodes{reply: func(q *fakeRequest) fakeReply {
 		if q.method == "GET" {
@@ -389,15 +391,15 @@ func TestWaitingRoom(t *testing.T) {
 	}}
 	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
 		if a, err := c.Admission(t.Context(), "demo"); err != nil || a.Admit != 7 || a.SKU != "/v1/skus/demo/admission" {
-			t.Errorf("%+v, %v", a, err)
+			t.Errorf("Admission returned %+v, %v, want 7 visitors from /v1/skus/demo/admission", a, err)
 		}
 		if p, err := c.PurchaseToken(t.Context(), "demo", "ann"); err != nil || p.Token != `/v1/tokens{"sku":"demo","buyer_id":"ann"}` {
-			t.Errorf("%+v, %v", p, err)
+			t.Errorf("PurchaseToken returned %+v, %v, want a token for demo and ann from /v1/tokens", p, err)
 		}
 	})
 }
 
-// TestClosedClient: calls fail, including those in flight.
+// TestClosedClient checks that Close fails both calls in progress and later calls.
 func TestClosedClient(t *testing.T) {
 	f := &fakeNodes{reply: func(*fakeRequest) fakeReply { return problem(503, "overloaded") }}
 	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
@@ -409,16 +411,16 @@ func TestClosedClient(t *testing.T) {
 		time.Sleep(time.Second)
 		c.Close()
 		if err := <-ended; !errors.Is(err, ErrClosed) {
-			t.Error(err)
+			t.Errorf("the call in progress returned %v, want ErrClosed", err)
 		}
 		if _, err := c.Reserve(t.Context(), "", one); !errors.Is(err, ErrClosed) {
-			t.Error(err)
+			t.Errorf("a call after Close returned %v, want ErrClosed", err)
 		}
 	})
 }
 
-// TestWrongSettings has calls that can't succeed before somebody changes something: nothing is sent, and they end at
-// once.
+// TestMisconfigurationFailsImmediately checks that a call with a TLS problem or an invalid key sends nothing and
+// does not wait for its timeout.
 func TestWrongSettings(t *testing.T) {
 	handler := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a request was sent") })
 	secure, plain := httptest.NewTLSServer(handler), httptest.NewServer(handler)
@@ -435,13 +437,13 @@ func TestWrongSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err = c.Reserve(t.Context(), row.key, one); !errors.Is(err, ErrNothingDone) || !strings.Contains(err.Error(), row.says) {
-			t.Errorf("%s: %v", row.node, err)
+			t.Errorf("%s: got %v, want ErrNothingDone with a message about %q", row.node, err, row.says)
 		}
 		c.Close()
 	}
 }
 
-// TestEventsWithoutNodes: who waits for events hears why there are none.
+// TestEventsWithoutNodes checks that Events yields the reason why no node could open a stream.
 func TestEventsWithoutNodes(t *testing.T) {
 	needsTLS := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "use https://", http.StatusBadRequest)
@@ -454,14 +456,14 @@ func TestEventsWithoutNodes(t *testing.T) {
 		}
 		for _, err := range c.Events(t.Context(), "") {
 			if err == nil || !strings.Contains(err.Error(), says) {
-				t.Error(err)
+				t.Errorf("Events yielded the error %v, want one that contains %q", err, says)
 			}
 		}
 		c.Close()
 	}
 }
 
-// TestConfig has invalid configurations.
+// TestConfig checks that New rejects invalid configurations, and how addresses become base URLs.
 func TestConfig(t *testing.T) {
 	for _, cfg := range []Config{
 		{}, {Nodes: []string{"ftp://a:1"}}, {Nodes: []string{"http://a:1/path"}}, {Nodes: []string{"http://"}}, {Nodes: []string{"a b:1"}},
@@ -469,19 +471,20 @@ func TestConfig(t *testing.T) {
 	} {
 		if c, err := New(cfg); err == nil {
 			c.Close()
-			t.Errorf("%+v was taken", cfg)
+			t.Errorf("New accepted %+v, want an error", cfg)
 		}
 	}
 	for address, want := range map[string]string{
 		"a:8400": "http://a:8400", "https://shop.example.com": "https://shop.example.com", "http://[::1]:8400/": "http://[::1]:8400",
 	} {
 		if got, err := baseURL(address); err != nil || got != want {
-			t.Errorf("%s: %s, %v", address, got, err)
+			t.Errorf("parseBaseURL(%q) returned %s, %v, want %s", address, got, err, want)
 		}
 	}
 }
 
-// TestRedirectedChange: a redirect makes a POST a GET, whose 200 must not count as a sale.
+// TestRedirectedWrite checks that a confirm fails if a redirect would turn it into a GET request. The status 200 of
+// that request must not count as a sale.
 func TestRedirectedChange(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {
@@ -499,12 +502,13 @@ func TestRedirectedChange(t *testing.T) {
 	}
 }
 
-// TestRefusedPatch: a change of settings has no key, so a refusal says nothing of an earlier attempt whose answer was lost.
+// TestRejectedPatchKeepsUnknownOutcome checks that a policy change stays unknown if its retry is rejected. The
+// request has no idempotency key, so the rejection says nothing about an earlier attempt whose response was lost.
 func TestRefusedPatch(t *testing.T) {
 	f := &fakeNodes{reply: failing(fakeReply{err: errBroken}, problem(404, "sku-not-found"))}
 	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
 		if _, err := (&Stock{c: c}).Change(t.Context(), "demo", map[string]any{"max_per_buyer": 1}); !errors.Is(err, ErrUnknown) {
-			t.Error(err)
+			t.Errorf("Change returned %v, want ErrUnknown", err)
 		}
 	})
 }

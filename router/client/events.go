@@ -25,11 +25,13 @@ const (
 	// EventsCompacted means that the events after a cursor are no longer retained. Start again from [Present].
 	EventsCompacted Code = "events-compacted"
 
-	// silence is how long a stream may bring nothing, three times what nodes allow themselves.
+	// streamIdleTimeout is how long a stream may be silent before the client abandons it. It is three times the
+	// interval at which nodes send checkpoints.
 	silence = 45 * time.Second
-	// maxEvent bounds a line of the stream: 32 lines, texts and the cursor of a thousand shards.
+	// maxEventBytes limits a line of the stream. It fits an event with 32 cart lines, its text fields, and a cursor
+	// for 1,000 shards.
 	maxEvent = 64 << 10
-	// refusedEvents is how much is read of an answer that is no stream.
+	// maxStreamErrorBytes limits how much of an error response to a stream request is read.
 	refusedEvents = 64 << 10
 )
 
@@ -82,9 +84,11 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 	}
 }
 
-// readEvents reads from one node as long as it can, and moves the cursor. more is false when yield wants
-// no more.
-func readEvents(ctx context.Context, c *Client, n *node, after *string, yield func(api.Event, error) bool) (more bool, err error) {
+// readEvents yields the events from one node until the stream fails, and advances the cursor in after. more is
+// false if yield has returned false.
+func readEvents(
+	ctx context.Context, c *Client, n *node, after *string, yield func(api.Event, error) bool,
+) (more bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silent := time.AfterFunc(silence, func() { cancel(errUnresponsive) })
@@ -93,7 +97,8 @@ func readEvents(ctx context.Context, c *Client, n *node, after *string, yield fu
 	if err != nil {
 		return true, err
 	}
-	req.Header.Set("Accept", "application/x-ndjson") // without it some events are left out, for earlier versions
+	// Without this header, nodes omit some events for the sake of older clients.
+	req.Header.Set("Accept", "application/x-ndjson")
 	if c.authorization != nil {
 		req.Header["Authorization"] = c.authorization
 	}
@@ -134,7 +139,7 @@ func readEvents(ctx context.Context, c *Client, n *node, after *string, yield fu
 	}
 }
 
-// refusedStream is the error of an answer that is no stream.
+// streamRequestError converts an error response to a stream request into an error.
 func refusedStream(n *node, res *http.Response) error {
 	e := &Error{Op: "events", Attempts: 1, Node: n.base, Final: res.StatusCode/100 == 4}
 	text, err := io.ReadAll(io.LimitReader(res.Body, refusedEvents))

@@ -17,10 +17,10 @@ import (
 // This example reserves two units and confirms the reservation. The idempotency key is the order ID plus the
 // checkout number, so any process can safely retry the call.
 func Example() {
-	shop := newShop(map[string]int64{"demo": 2})
-	defer shop.Close()
+	server := newFakeServer(map[string]int64{"demo": 2})
+	defer server.Close()
 
-	c, err := client.New(client.Config{Nodes: []string{shop.URL}})
+	c, err := client.New(client.Config{Nodes: []string{server.URL}})
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -70,9 +70,9 @@ func Example_secure() {
 
 // This example shows the outcomes that a caller should handle.
 func ExampleClient_Reserve() {
-	shop := newShop(map[string]int64{"demo": 1})
-	defer shop.Close()
-	c, err := client.New(client.Config{Nodes: []string{shop.URL}})
+	server := newFakeServer(map[string]int64{"demo": 1})
+	defer server.Close()
+	c, err := client.New(client.Config{Nodes: []string{server.URL}})
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -100,9 +100,9 @@ func ExampleClient_Reserve() {
 
 // This example creates several independent reservations, which the client sends in batches.
 func ExampleClient_ReserveAll() {
-	shop := newShop(map[string]int64{"demo": 2})
-	defer shop.Close()
-	c, err := client.New(client.Config{Nodes: []string{shop.URL}})
+	server := newFakeServer(map[string]int64{"demo": 2})
+	defer server.Close()
+	c, err := client.New(client.Config{Nodes: []string{server.URL}})
 	if err != nil {
 		fmt.Println(err)
 		return

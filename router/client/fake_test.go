@@ -20,15 +20,15 @@ import (
 	"stockade/router/api"
 )
 
-// fakeNodes are the nodes of a cluster as an http.RoundTripper: each test
-// defines the answers. Requests for the list of nodes are answered from lists.
+// fakeNodes simulates the nodes of a cluster as an http.RoundTripper. Each test defines the responses with the
+// reply function. Requests for the list of nodes are served from nodeLists.
 type fakeNodes struct {
 	mu    sync.Mutex
-	takes time.Duration // delay of each request
+	takes time.Duration // How long each request takes.
 	reply func(q *fakeRequest) fakeReply
 	got   []*fakeRequest
-	lists map[string]api.NodeList // by host; the others do not answer
-	asked map[string]int          // requests for lists, by host
+	lists map[string]api.NodeList // By host. Other hosts refuse the connection.
+	asked map[string]int          // The number of requests for the node list, by host.
 
 	frozen atomic.Value // The host that accepts requests and never responds.
 	probes atomic.Int64 // The number of probes that the other hosts have received.
@@ -38,9 +38,9 @@ type fakeNodes struct {
 type fakeRequest struct {
 	host, method, path, key, ifMatch string
 	timeout                          time.Duration
-	keys                             []string // of its items
+	keys                             []string // The idempotency keys or reservation IDs of the items.
 	body                             []byte
-	n                                int // number of the request
+	n                                int // The sequence number of the request, from 0.
 }
 
 type fakeReply struct {
@@ -155,7 +155,7 @@ func (f *fakeNodes) requests() []*fakeRequest {
 	return append([]*fakeRequest(nil), f.got...)
 }
 
-// reserved answers every item with a reservation whose ID is its key.
+// replyReserved responds to every item with a reservation whose ID is the item's key.
 func reserved(q *fakeRequest) fakeReply {
 	if !strings.HasSuffix(q.path, "/batch") {
 		return fakeReply{status: http.StatusCreated, body: api.Reservation{ID: cmp.Or(q.keys[0], "r-1"), Status: api.StatusReserved}}
@@ -171,7 +171,7 @@ func problem(status int, code string) fakeReply {
 	return fakeReply{status: status, body: api.Problem{Status: status, Code: code, Detail: "it is so"}}
 }
 
-// failing returns the replies one after the other, then reservations.
+// failFirst returns a reply function that sends the given replies in order, and then successful reservations.
 func failing(replies ...fakeReply) func(*fakeRequest) fakeReply {
 	return func(q *fakeRequest) fakeReply {
 		if q.n < len(replies) {
@@ -181,7 +181,7 @@ func failing(replies ...fakeReply) func(*fakeRequest) fakeReply {
 	}
 }
 
-// inBubble runs a test in virtual time with a client and fake nodes.
+// runInVirtualTime runs a test in virtual time, with a client that is connected to the fake nodes.
 func inBubble(t *testing.T, cfg Config, f *fakeNodes, test func(t *testing.T, c *Client)) {
 	t.Helper()
 	simtime.Test(t, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"stockade/router/api"
 )
 
-// replier gives every request the same answer, like a node or a proxy.
+// fixedTransport is an http.RoundTripper that gives every request the same response.
 type replier struct {
 	status     int
 	retryAfter string
@@ -25,7 +25,7 @@ type replier struct {
 // RoundTrip implements http.RoundTripper.
 func (r *replier) RoundTrip(q *http.Request) (*http.Response, error) {
 	if q.URL.Host == "" {
-		return nil, refusedDial() // as a network would return it
+		return nil, refusedDial() // A real transport would fail in the same way.
 	}
 	header := http.Header{}
 	if r.retryAfter != "" {
@@ -34,7 +34,7 @@ func (r *replier) RoundTrip(q *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: r.status, Header: header, Body: io.NopCloser(bytes.NewReader(r.body))}, nil
 }
 
-// clientOf returns a client of a node with fixed answers.
+// newFixedClient returns a client that gets the same response to every request.
 func clientOf(t *testing.T, r *replier) *Client {
 	c, err := New(Config{Nodes: []string{"n1:1"}, FixedNodes: true, HTTP: &http.Client{Transport: r}})
 	if err != nil {
@@ -44,13 +44,13 @@ func clientOf(t *testing.T, r *replier) *Client {
 	return c
 }
 
-// Memory limits for an answer: its body is read into a growing buffer, and {} in a list is
-// three bytes that become a struct in a growing list. That took 42 bytes per byte, and up
-// to 22 KiB for the request itself.
+// These constants limit the memory for handling a response. The body is read into a growing buffer, and each
+// three-byte "{}," in a list becomes a struct in a growing slice. That was measured at 42 bytes per input byte,
+// plus up to 22 KiB for the request.
 const answerPerByte, answerAlways = 128, 256 << 10
 
-// FuzzAnswer reads arbitrary answers. Each call of a batch must get exactly one verdict,
-// with a reservation after success and a problem otherwise.
+// FuzzAnswer checks that any response gives each item of a batch exactly one result. A success must have a
+// reservation, and a rejection must have a problem.
 func FuzzAnswer(f *testing.F) {
 	results := func(r ...api.BatchResult) []byte { return document(f, api.BatchAnswer{Results: r}) }
 	held := api.BatchResult{Status: http.StatusCreated, Reservation: &api.Reservation{ID: "r-1", Status: api.StatusReserved}}
@@ -78,14 +78,14 @@ func FuzzAnswer(f *testing.F) {
 				<-it.answered
 				checkVerdict(t, &it.verdict, it.result, status)
 				if wait := (&call{c: c, attempts: 1}).wait(it.verdict); wait < 0 || wait < it.verdict.retryAfter {
-					t.Errorf("Retry-After %q is a pause of %v", retryAfter, wait)
+					t.Errorf("Retry-After %q gave a delay of %v, want at least the requested delay", retryAfter, wait)
 				}
 			}
 		}
 	})
 }
 
-// checkVerdict checks what calls rely on.
+// checkAttemptResult checks the invariants of an attempt's result that the retry loop relies on.
 func checkVerdict(t *testing.T, v *verdict, result *api.Reservation, status int) {
 	t.Helper()
 	switch {
@@ -93,11 +93,11 @@ func checkVerdict(t *testing.T, v *verdict, result *api.Reservation, status int)
 		v.kind == refused && v.problem == nil,
 		v.kind == elsewhere,
 		v.problem != nil && v.problem.Code == "" && status/100 != 2:
-		t.Errorf("status %d is the verdict %+v with %+v", status, v, result)
+		t.Errorf("status %d gave the inconsistent result %+v with the reservation %+v", status, v, result)
 	}
 }
 
-// document encodes a document as a node does.
+// mustMarshal encodes a value as JSON.
 func document(f *testing.F, v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -106,12 +106,12 @@ func document(f *testing.F, v any) []byte {
 	return b
 }
 
-// Memory limits for the list of nodes: each node is then asked once, which takes some 10
-// KiB, and an address has 40 bytes.
+// These constants limit the memory for handling a list of nodes. The client sends a request to each listed node,
+// which takes about 10 KiB, and an entry in the list takes about 40 bytes.
 const nodesPerByte, nodesAlways = 1024, 256 << 10
 
-// FuzzNodes answers the request for nodes with arbitrary data. The client must continue
-// with usable nodes.
+// FuzzNodes checks that the client still has valid node addresses after any response to a request for the list of
+// nodes.
 func FuzzNodes(f *testing.F) {
 	f.Add(document(f, api.NodeList{ClusterID: "c", Nodes: []api.NodeAddress{{ID: "a", HTTP: "h:1", Alive: true}, {ID: "b", HTTP: "0.0.0.0:1", Alive: true}, {ID: "c", HTTP: "[::1]:1", Alive: true}}}))
 	f.Add([]byte(`{"nodes":[{"http":"n1:1","alive":true},{"http":":1","alive":true}]}`))
@@ -122,11 +122,11 @@ func FuzzNodes(f *testing.F) {
 		c := clientOf(t, &replier{status: http.StatusOK, body: body})
 		fuzzing.InProportion(t, body, nodesPerByte, nodesAlways, func() { c.learnNodes(context.Background()) })
 		if len(c.Nodes()) == 0 {
-			t.Errorf("%q leaves no node", body)
+			t.Errorf("the response %q left the client without nodes, want at least one", body)
 		}
 		for _, base := range c.Nodes() {
 			if u, err := url.Parse(base); err != nil || u.Scheme != "http" || u.Host == "" {
-				t.Errorf("%q is the node %q", body, base)
+				t.Errorf("the response %q added the node %q, want an http URL with a host", body, base)
 			}
 		}
 	})

@@ -13,17 +13,17 @@ import (
 	"stockade/router/api"
 )
 
-// laneKind makes the requests of a lane.
+// requestBuilder builds the HTTP requests of a batcher.
 type laneKind[T any] interface {
-	// single makes the request for one item.
+	// singleRequest builds the request for one item.
 	single(item T) (*request, error)
-	// batch makes the request for several items.
+	// batchRequest builds the request for several items.
 	batch(items []T) (*request, error)
 }
 
-// A lane lets calls of one kind share requests. At most most requests are in flight; items
-// that arrive meanwhile form the next ones, of at most size items. It is safe for
-// concurrent use; each request has a goroutine.
+// batcher combines concurrent calls of one kind into batch requests. At most maxInFlight requests are in flight,
+// each with its own goroutine. Items that arrive meanwhile form the next batches, of at most maxSize items each. A
+// batcher is safe for concurrent use.
 type lane[T any] struct {
 	c    *Client
 	kind laneKind[T]
@@ -32,22 +32,23 @@ type lane[T any] struct {
 
 	mu      sync.Mutex
 	waiting []*item[T]
-	out     int // sending goroutines
+	out     int // The number of goroutines that are sending batches.
 }
 
-// item is one attempt of one call.
+// batchItem is one attempt of one call in a batcher.
 type item[T any] struct {
 	value    T
 	deadline time.Time
 	avoid    *node
-	sent     bool          // guarded by lane.mu
-	answered chan struct{} // closed once the following fields are set
+	sent     bool          // The item was sent or withdrawn. Guarded by batcher.mu.
+	answered chan struct{} // It is closed when result and reservation are set.
 	verdict  verdict
 	result   *api.Reservation
 
 	probeDelay time.Duration // The probe delay of the call. A batch uses the shortest of its items.
 }
 
+// submit queues one attempt of a call, and waits for its result or for the end of the call's context.
 func (l *lane[T]) do(k *call, value T) (verdict, *api.Reservation) {
 	it := &item[T]{value: value, deadline: time.Now().Add(k.left()), avoid: k.last.node, answered: make(chan struct{})}
 	it.probeDelay = k.probeDelay()
@@ -73,25 +74,26 @@ func (l *lane[T]) add(it *item[T]) {
 	}
 }
 
-// withdraw removes an item, unless it was sent already.
+// withdraw prevents a queued item from being sent. It returns false if the item was already sent.
 func (l *lane[T]) withdraw(it *item[T]) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if it.sent {
 		return false
 	}
-	it.sent = true // prevents sending
+	it.sent = true // nextBatch skips the item.
 	return true
 }
 
-// run sends batches until no item waits.
+// run sends batches until the queue is empty.
 func (l *lane[T]) run() {
 	for batch := l.next(); len(batch) > 0; batch = l.next() {
 		l.send(batch)
 	}
 }
 
-// next returns the next batch. If there is none, it removes the caller from out.
+// nextBatch removes the next batch from the queue. If the queue is empty, it decrements senders, and the calling
+// goroutine must exit.
 func (l *lane[T]) next() (batch []*item[T]) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -117,7 +119,7 @@ func (l *lane[T]) next() (batch []*item[T]) {
 func (l *lane[T]) send(batch []*item[T]) {
 	r, err := l.request(batch)
 	if err != nil {
-		v := verdict{kind: notDone, err: err} // another item may be the cause
+		v := verdict{kind: notDone, err: err} // Another item in the batch may be the cause.
 		if len(batch) == 1 {
 			v.kind = hopeless
 		}
@@ -141,6 +143,7 @@ func (l *lane[T]) send(batch []*item[T]) {
 	}
 }
 
+// buildRequest returns the request for a batch. Its timeout lasts until the latest deadline of any item.
 func (l *lane[T]) request(batch []*item[T]) (r *request, err error) {
 	until := batch[0].deadline
 	if len(batch) == 1 {
@@ -161,7 +164,7 @@ func (l *lane[T]) request(batch []*item[T]) (r *request, err error) {
 	return r, err
 }
 
-// answerAll gives all items of a batch the same verdict.
+// completeAll gives all items of a batch the same result.
 func (l *lane[T]) answerAll(batch []*item[T], v verdict) {
 	for _, it := range batch {
 		it.verdict = v
@@ -169,18 +172,19 @@ func (l *lane[T]) answerAll(batch []*item[T], v verdict) {
 	}
 }
 
-// answer evaluates the answer to a request of one item.
+// completeFromResponse completes an item with the successful response to a request that contained only this item.
 func (it *item[T]) answer(v verdict, a *answer) {
 	it.verdict = v
 	it.result = decodeResponse[api.Reservation](&it.verdict, a.body)
 	close(it.answered)
 }
 
-// distribute gives each item of a batch its own result.
+// completeFromBatchResponse gives each item of a batch its own result from the response.
 func (l *lane[T]) distribute(batch []*item[T], v verdict, a *answer) {
 	all := decodeResponse[api.BatchAnswer](&v, a.body)
 	if v.kind == done && len(all.Results) != len(batch) {
-		v.kind, v.err = unknown, fmt.Errorf("invalid batch response: got %d results for %d items", len(all.Results), len(batch))
+		v.kind = unknown
+		v.err = fmt.Errorf("invalid batch response: got %d results for %d items", len(all.Results), len(batch))
 	}
 	if v.kind != done {
 		l.answerAll(batch, v)
@@ -193,13 +197,14 @@ func (l *lane[T]) distribute(batch []*item[T], v verdict, a *answer) {
 		case r.Status/100 != 2 && r.Problem != nil:
 			it.verdict.kind, it.verdict.problem = kindOf(r.Status), r.Problem
 		case r.Status/100 != 2 || !hasRequiredFields(r.Reservation):
-			it.verdict.kind, it.verdict.err = unknown, fmt.Errorf("invalid batch response: a result with status %d has no reservation or problem", r.Status)
+			it.verdict.kind = unknown
+			it.verdict.err = fmt.Errorf("invalid batch response: a result with status %d has no reservation or problem", r.Status)
 		}
 		close(it.answered)
 	}
 }
 
-// newPost makes a POST request with a JSON document.
+// newPost returns a POST request whose body is document as JSON. If document is nil, the request has no body.
 func newPost(path, key string, document any) (*request, error) {
 	if strings.ContainsFunc(key, unicode.IsControl) {
 		return nil, fmt.Errorf("invalid idempotency key %q: it must not contain control characters", key)

@@ -18,16 +18,16 @@ import (
 )
 
 const (
-	followEvery   = 10 * time.Second // interval of asking for the nodes
+	followEvery   = 10 * time.Second
 	followTimeout = 2 * time.Second
-	firstRest     = 100 * time.Millisecond // pause for a node after a failure
-	longestRest   = 5 * time.Second        // the longest pause after repeated failures
+	firstRest     = 100 * time.Millisecond // How long a node is paused after its first failure.
+	longestRest   = 5 * time.Second        // The longest pause after repeated failures.
 )
 
-// node is an address for requests.
+// node is the address of a node, and its health as the client has observed it.
 type node struct {
-	base     string // scheme and authority
-	failures int    // in a row
+	base     string // The scheme, host and port.
+	failures int    // The number of consecutive failures.
 	rests    time.Time
 	check    *nodeCheck // The latest check, or nil. It is guarded by nodeList.mu.
 }
@@ -35,8 +35,8 @@ type node struct {
 // nodeList chooses nodes for requests. It is safe for concurrent use.
 type nodeList struct {
 	mu    sync.Mutex
-	seeds []*node // as configured; used when no known node works
-	known []*node // learned from the cluster; empty at first
+	seeds []*node // The configured nodes, which are used if no known node works.
+	known []*node // The discovered nodes. The list is empty at first.
 	next  int
 
 	preferred []*node // The known nodes that the cluster does not report as fallback nodes.
@@ -60,7 +60,7 @@ func newNodeList(cfg *Config) (*nodeList, error) {
 	return l, nil
 }
 
-// baseURL parses an address: host and port, or a URL without a path.
+// parseBaseURL converts an address to a base URL. The address is HOST:PORT, or a URL without a path.
 func baseURL(address string) (string, error) {
 	if !strings.Contains(address, "://") {
 		address = "http://" + address
@@ -75,8 +75,8 @@ func baseURL(address string) (string, error) {
 	return u.Scheme + "://" + u.Host, nil
 }
 
-// pick returns the next node that is not paused, or the one whose pause ends
-// first. It avoids a node if there is another.
+// pick returns the next node that is not paused, in round-robin order. It returns avoid only if all other nodes are
+// paused. If every node is paused, it returns the node whose pause ends first.
 //
 // A first attempt, which has no node to avoid, goes to a fallback node only if all preferred nodes are paused. A retry
 // can go to any node, because the preferred nodes may all be responding with errors, which does not pause them.
@@ -103,7 +103,7 @@ func (l *nodeList) pick(now time.Time, avoid *node) *node {
 	return slices.MinFunc(all, func(a, b *node) int { return a.rests.Compare(b.rests) })
 }
 
-// failed pauses a node.
+// recordFailure pauses a node. The pause doubles with each consecutive failure.
 func (l *nodeList) failed(n *node, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -145,7 +145,7 @@ func (l *nodeList) alternatives(n *node) []*node {
 	return others
 }
 
-// works resets a node's failures.
+// recordSuccess resets a node's failure count and ends its pause.
 func (l *nodeList) works(n *node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -184,7 +184,7 @@ func (l *nodeList) bases() []string {
 	return bases
 }
 
-// replace sets the learned nodes.
+// setDiscovered replaces the lists of known and preferred nodes.
 func (l *nodeList) replace(found, preferred []*node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -192,8 +192,8 @@ func (l *nodeList) replace(found, preferred []*node) {
 	l.preferred = preferred
 }
 
-// follow periodically asks for the nodes until ctx ends, and sooner if one could
-// not be reached.
+// runDiscovery refreshes the list of nodes periodically until ctx ends. It refreshes the list sooner after a node
+// could not be reached.
 func (c *Client) follow(ctx context.Context) {
 	defer close(c.followed)
 	tick := time.NewTicker(followEvery)
@@ -205,21 +205,21 @@ func (c *Client) follow(ctx context.Context) {
 			return
 		case <-tick.C:
 		case <-c.lost:
-			if !pause(ctx, time.Second) { // not once per failed call
+			if !pause(ctx, time.Second) { // This delay limits the refreshes while many calls fail.
 				return
 			}
 		}
 	}
 }
 
-// learnNodes asks one node for all nodes, and uses those that answer here as the
-// same cluster: addresses may only be valid on the cluster's own network. If
-// none answers, nothing changes.
+// discoverNodes gets the list of nodes from one node. It adopts a new address only if that address responds with
+// the same cluster ID, because an address may be valid only in the cluster's own network. If no address is usable,
+// the list stays unchanged.
 func (c *Client) learnNodes(ctx context.Context) {
 	from := c.nodes.pick(time.Now(), nil)
 	list, err := c.askNodes(ctx, from)
 	if err != nil {
-		c.nodes.failed(from, time.Now()) // another one is asked next time
+		c.nodes.failed(from, time.Now()) // The next refresh asks another node.
 		return
 	}
 	var found, preferred []*node
@@ -247,7 +247,8 @@ func (c *Client) learnNodes(ctx context.Context) {
 
 var errElsewhere = errors.New("node address is not reachable from this client")
 
-// reachable returns the base URL of a node reported by another one.
+// discoveredBaseURL returns the base URL of a node that the node at reporterURL has listed. It returns an error if
+// the node is not alive, or if this client cannot use its address.
 func reachable(teller string, n api.NodeAddress) (string, error) {
 	from, err := url.Parse(teller)
 	if err != nil || !n.Alive {
@@ -263,12 +264,11 @@ func reachable(teller string, n api.NodeAddress) (string, error) {
 	return baseURL(from.Scheme + "://" + n.HTTP)
 }
 
-// askNodes asks a node for all nodes.
+// fetchNodeList requests the list of all nodes from one node.
 func (c *Client) askNodes(ctx context.Context, n *node) (list api.NodeList, err error) {
 	ctx, cancel := context.WithTimeout(ctx, followTimeout)
 	defer cancel()
-	// No call depends on this, so a useless address must not trigger another
-	// search.
+	// This uses roundTrip instead of send, so that an unreachable address does not trigger another discovery.
 	a := c.exchange(ctx, n, &request{method: http.MethodGet, path: "/v1/nodes", timeout: followTimeout})
 	if a.status != http.StatusOK {
 		return list, errElsewhere
@@ -276,7 +276,7 @@ func (c *Client) askNodes(ctx context.Context, n *node) (list api.NodeList, err 
 	return list, json.Unmarshal(a.body, &list)
 }
 
-// pause returns false if ctx ends first.
+// sleep waits for d. It returns false if ctx ends first.
 func pause(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -18,8 +18,8 @@ func listOf(cluster string, hosts ...string) api.NodeList {
 	return l
 }
 
-// TestClientFollowsNodes: the client finds all nodes through one, uses only those that
-// answer as the same cluster, and notices changes.
+// TestClientFollowsNodes checks that the client discovers all nodes through one, uses only those that respond with
+// the same cluster ID, and notices changes.
 func TestClientFollowsNodes(t *testing.T) {
 	f := &fakeNodes{reply: reserved, lists: map[string]api.NodeList{
 		"n1:1": listOf("c", "n1:1", "n2:1", "n3:1", "other:1", "0.0.0.0:1", "127.0.0.1:1"),
@@ -28,7 +28,7 @@ func TestClientFollowsNodes(t *testing.T) {
 	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
 		synctest.Wait()
 		if got := c.Nodes(); !slices.Equal(got, []string{"http://n1:1", "http://n2:1"}) {
-			t.Errorf("found %v", got)
+			t.Errorf("the client discovered %v, want n1 and n2", got)
 		}
 		for range 4 {
 			if _, err := c.Reserve(t.Context(), "", one); err != nil {
@@ -40,7 +40,7 @@ func TestClientFollowsNodes(t *testing.T) {
 			hosts[q.host]++
 		}
 		if hosts["n1:1"] != 2 || hosts["n2:1"] != 2 {
-			t.Errorf("requests went to %v", hosts)
+			t.Errorf("requests went to %v, want two each to n1 and n2", hosts)
 		}
 		f.mu.Lock()
 		f.lists["n3:1"], f.lists["n1:1"] = listOf("c"), listOf("c", "n2:1", "n3:1")
@@ -48,13 +48,13 @@ func TestClientFollowsNodes(t *testing.T) {
 		f.mu.Unlock()
 		time.Sleep(followEvery + time.Second)
 		if got := c.Nodes(); !slices.Equal(got, []string{"http://n2:1", "http://n3:1"}) {
-			t.Errorf("later found %v", got)
+			t.Errorf("after the change, the client discovered %v, want n2 and n3", got)
 		}
 	})
 }
 
-// TestDeadNodeCostsNothing: a call to a dead node is retried at another at once, and later
-// calls avoid it.
+// TestDeadNodeCausesNoDelay checks that a call to a dead node is retried immediately on another node, and that
+// later calls avoid the dead node.
 func TestDeadNodeCostsNothing(t *testing.T) {
 	f := &fakeNodes{}
 	f.reply = func(q *fakeRequest) fakeReply {
@@ -77,28 +77,28 @@ func TestDeadNodeCostsNothing(t *testing.T) {
 			}
 		}
 		if took := time.Since(began); took != 0 || dead != 1 {
-			t.Errorf("took %v, with %d requests to the dead node", took, dead)
+			t.Errorf("the calls took %v and sent %d requests to the dead node, want 0s and 1", took, dead)
 		}
 	})
 }
 
-// TestWhoLeavesBlamesNobody: a canceled call says nothing about the node.
+// TestCanceledCallIsNotANodeFailure checks that a call that the caller gives up on does not count against the node.
 func TestWhoLeavesBlamesNobody(t *testing.T) {
 	f := &fakeNodes{takes: time.Second, reply: func(*fakeRequest) fakeReply { return fakeReply{status: 200, body: api.Availability{}} }}
 	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		if _, err := c.Availability(ctx, "demo"); err == nil {
-			t.Error("an answer before its time")
+			t.Error("the call succeeded before the node responded, want an error")
 		}
 		if n := c.nodes.seeds[0]; n.failures != 0 {
-			t.Errorf("%d failures of a node that was not waited for", n.failures)
+			t.Errorf("the node has %d failures after a canceled call, want 0", n.failures)
 		}
 	})
 }
 
-// TestAddressOfNoUse: an address that can't be reached from here is only tried when the
-// client asks for the nodes.
+// TestUnreachableAddressIsTriedOncePerDiscovery checks that an unreachable address does not trigger additional
+// discoveries.
 func TestAddressOfNoUse(t *testing.T) {
 	f := &fakeNodes{reply: reserved, lists: map[string]api.NodeList{"n1:1": listOf("c", "n1:1", "far:1")}}
 	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
@@ -106,71 +106,72 @@ func TestAddressOfNoUse(t *testing.T) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if f.asked["far:1"] != 11 {
-			t.Errorf("it was tried %d times", f.asked["far:1"])
+			t.Errorf("the unreachable address was tried %d times, want 11", f.asked["far:1"])
 		}
 	})
 }
 
-// TestNodesRest: the pause of a failing node grows; if all are paused, the one whose pause
-// ends first is used.
+// TestFailingNodesArePaused checks that the pause of a failing node grows. If all nodes are paused, pick must
+// return the node whose pause ends first.
 func TestNodesRest(t *testing.T) {
 	l, err := newNodeList(&Config{Nodes: []string{"a:1", "b:1"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, b, now := l.seeds[0], l.seeds[1], time.Now()
+	a, b := l.seeds[0], l.seeds[1]
+	now := time.Now()
 	l.failed(a, now)
 	if n := l.pick(now, nil); n != b {
-		t.Error("a resting node is taken")
+		t.Error("pick returned the paused node, want the other node")
 	}
 	if n := l.pick(now, b); n != b {
-		t.Error("a resting node is taken before the one to avoid")
+		t.Error("pick returned the paused node, want the node to avoid")
 	}
 	l.failed(a, now)
 	l.failed(b, now)
 	if n := l.pick(now, nil); n != b {
-		t.Error("not the one whose rest ends first")
+		t.Error("pick returned the node with the longer pause, want the one whose pause ends first")
 	}
 	for range 20 {
 		l.failed(a, now)
 	}
 	if a.rests.Sub(now) != longestRest {
-		t.Errorf("rests for %v", a.rests.Sub(now))
+		t.Errorf("after many failures the node is paused for %v, want %v", a.rests.Sub(now), longestRest)
 	}
 	l.works(a)
 	if n := l.pick(now, b); n != a {
-		t.Error("a node that answers still rests")
+		t.Error("pick skipped a node that has responded, want its pause to end")
 	}
 }
 
-// TestBudget: first attempts earn retries; further ones wait.
+// TestRetryBudget checks that first attempts earn retries, and that retries beyond the budget must wait.
 func TestBudget(t *testing.T) {
 	now := time.Now()
 	b := newBudget(now)
 	far := now.Add(2 * time.Hour)
 	for range budgetMost {
 		if wait, ok := b.take(now, far); wait != 0 || !ok {
-			t.Fatalf("waits for %v", wait)
+			t.Fatalf("a retry within the budget waits for %v, want 0", wait)
 		}
 	}
 	if wait, ok := b.take(now, far); wait != time.Second/budgetRate || !ok {
-		t.Errorf("waits for %v", wait)
+		t.Errorf("the first retry beyond the budget waits for %v, want 100ms", wait)
 	}
 	for range 4 {
 		b.earn()
 	}
 	if wait, ok := b.take(now, far); wait != 0 || !ok {
-		t.Errorf("waits for %v though it was earned", wait)
+		t.Errorf("an earned retry waits for %v, want 0", wait)
 	}
 	for range 10_000 { // calls that give up during an outage
 		if _, ok := b.take(now, now); ok {
-			t.Fatal("a retry after its deadline")
+			t.Fatal("the budget allowed a retry after its deadline, want it to be denied")
 		}
 	}
 	if wait, ok := b.take(now, far); wait != time.Second/budgetRate || !ok {
-		t.Errorf("after an outage a retry waits for %v", wait)
+		t.Errorf("after an outage a retry waits for %v, want 100ms", wait)
 	}
 	if wait, _ := b.take(now.Add(time.Hour), far); wait != 0 || b.tokens != budgetMost-1 {
-		t.Errorf("after an hour: %v, %v tokens", wait, b.tokens)
+		t.Errorf("after an hour a retry waits for %v and leaves %v tokens, want no wait and a refilled budget", wait, b.tokens)
 	}
 }

@@ -12,7 +12,7 @@ import (
 var errMissingFields = errors.New("required fields are missing")
 
 // decodeResponse decodes the body of a successful attempt. If the body is not a document from Stockade, such as the
-// login page of a proxy, decodeResponse changes the verdict to an unknown outcome and returns nil.
+// login page of a proxy, decodeResponse changes the result to an unknown outcome and returns nil.
 func decodeResponse[T any](v *verdict, body []byte) *T {
 	document := new(T)
 	err := json.Unmarshal(body, document)

@@ -10,7 +10,7 @@ import (
 	"stockade/router/api"
 )
 
-// API paths.
+// These constants are paths of the API.
 const (
 	reservations = "/v1/reservations"
 	actionsBatch = "/v1/actions/batch"
@@ -32,7 +32,7 @@ func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) 
 	k := c.begin(ctx, "reserve", key)
 	defer k.end()
 	err = k.insist(func(k *call) (v verdict) {
-		if r.WaitMS > 0 { // would hold up a batch
+		if r.WaitMS > 0 { // A request that waits for units would delay its whole batch.
 			v, held = k.waitInLine(&r)
 		} else {
 			v, held = c.reserves.do(k, api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: r})
@@ -61,7 +61,7 @@ func (c *Client) JoinWaitlist(ctx context.Context, key string, r api.WaitlistReq
 	return alone[api.Reservation](ctx, c, "join waitlist", q)
 }
 
-// alone sends a change that no batch can have.
+// writeUnbatched sends a write that cannot be part of a batch, with retries, and returns the decoded response.
 func alone[T any](ctx context.Context, c *Client, op string, q *request) (*T, error) {
 	k := c.begin(ctx, op, q.key)
 	defer k.end()
@@ -69,7 +69,7 @@ func alone[T any](ctx context.Context, c *Client, op string, q *request) (*T, er
 	return fetch[T](k, q)
 }
 
-// fetch sends a request until the call ends, and returns the decoded response.
+// sendAndDecode sends a request with retries, and returns the decoded response.
 func fetch[T any](k *call, q *request) (*T, error) {
 	var document *T
 	err := k.insist(func(k *call) verdict {
@@ -216,8 +216,14 @@ func (c *Client) ReturnAs(ctx context.Context, key, id string, r api.ReturnReque
 		key = NewKey()
 	}
 	return c.act(ctx, api.Action{
-		Op: api.ActionReturn, ID: id, Lines: r.Lines, BuyerID: r.BuyerID, IdempotencyKey: key, From: r.From, Disposition: r.Disposition,
-		HappenedAt: r.HappenedAt,
+		Op:             api.ActionReturn,
+		ID:             id,
+		Lines:          r.Lines,
+		BuyerID:        r.BuyerID,
+		IdempotencyKey: key,
+		From:           r.From,
+		Disposition:    r.Disposition,
+		HappenedAt:     r.HappenedAt,
 	})
 }
 
@@ -239,6 +245,7 @@ func (c *Client) ShipAs(ctx context.Context, key, id string, r api.ShipRequest) 
 	return c.act(ctx, api.Action{Op: api.ActionShip, ID: id, Lines: r.Lines, IdempotencyKey: key, HappenedAt: r.HappenedAt})
 }
 
+// performAction sends an action on a reservation through the batcher, with retries.
 func (c *Client) act(ctx context.Context, a api.Action) (r *api.Reservation, err error) {
 	k := c.begin(ctx, string(a.Op), a.IdempotencyKey)
 	defer k.end()
@@ -296,8 +303,8 @@ func get[T any](ctx context.Context, c *Client, op, path string) (*T, error) {
 	return read[T](ctx, c, op, &request{method: http.MethodGet, path: path})
 }
 
-// read reads a document. It returns an empty document with an error, because callers may rely on a result that is
-// never nil.
+// sendRead sends a request that changes nothing, with retries. On an error it returns an empty document, because
+// callers may rely on a result that is never nil.
 func read[T any](ctx context.Context, c *Client, op string, r *request) (*T, error) {
 	k := c.begin(ctx, op, "")
 	defer k.end()
@@ -309,7 +316,7 @@ func read[T any](ctx context.Context, c *Client, op string, r *request) (*T, err
 	return document, nil
 }
 
-// waitInLine attempts a reservation that may wait for units.
+// attemptWaitingReserve makes one attempt of a reserve request that may wait for units.
 func (k *call) waitInLine(r *api.ReserveRequest) (verdict, *api.Reservation) {
 	q, err := newPost(reservations, k.key, r)
 	if err != nil {
@@ -346,7 +353,9 @@ func (actionLane) single(a api.Action) (*request, error) {
 	case a.Op == api.ActionExchange:
 		document = &api.ExchangeRequest{Lines: a.Lines, InsteadOf: a.InsteadOf}
 	case a.Op == api.ActionReturn:
-		document = &api.ReturnRequest{Lines: a.Lines, BuyerID: a.BuyerID, From: a.From, Disposition: a.Disposition, HappenedAt: a.HappenedAt}
+		document = &api.ReturnRequest{
+			Lines: a.Lines, BuyerID: a.BuyerID, From: a.From, Disposition: a.Disposition, HappenedAt: a.HappenedAt,
+		}
 	case a.Op == api.ActionShip:
 		document = &api.ShipRequest{Lines: a.Lines, HappenedAt: a.HappenedAt}
 	case len(a.Lines) > 0:

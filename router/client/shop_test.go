@@ -11,22 +11,22 @@ import (
 	"stockade/router/api"
 )
 
-// shop is a server with a small part of the API, for the examples.
-type shop struct {
+// fakeServer implements a small part of the API, for the examples.
+type fakeServer struct {
 	*httptest.Server
 	mu    sync.Mutex
 	stock map[string]int64
-	held  map[string]*api.Reservation // by key and by id
+	reservations  map[string]*api.Reservation // by idempotency key and by ID
 }
 
-func newShop(stock map[string]int64) *shop {
-	s := &shop{stock: stock, held: make(map[string]*api.Reservation)}
+func newFakeServer(stock map[string]int64) *fakeServer {
+	s := &fakeServer{stock: stock, reservations: make(map[string]*api.Reservation)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/reservations", func(w http.ResponseWriter, r *http.Request) {
 		var q api.ReserveRequest
 		if json.NewDecoder(r.Body).Decode(&q) == nil {
 			a := s.reserve(r.Header.Get("Idempotency-Key"), &q)
-			answer(w, a.Status, a)
+			writeResult(w, a.Status, a)
 		}
 	})
 	mux.HandleFunc("POST /v1/reservations/batch", func(w http.ResponseWriter, r *http.Request) {
@@ -36,18 +36,18 @@ func newShop(stock map[string]int64) *shop {
 			for i := range q.Reservations {
 				a.Results = append(a.Results, s.reserve(q.Reservations[i].IdempotencyKey, &q.Reservations[i].ReserveRequest))
 			}
-			answer(w, http.StatusOK, api.BatchResult{}, a)
+			writeResult(w, http.StatusOK, api.BatchResult{}, a)
 		}
 	})
 	mux.HandleFunc("POST /v1/reservations/{id}/confirm", func(w http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		held := s.held[r.PathValue("id")]
-		held.Status = api.StatusConfirmed
-		answer(w, http.StatusOK, api.BatchResult{Reservation: held})
+		reservation := s.reservations[r.PathValue("id")]
+		reservation.Status = api.StatusConfirmed
+		writeResult(w, http.StatusOK, api.BatchResult{Reservation: reservation})
 	})
 	mux.HandleFunc("GET /v1/nodes", func(w http.ResponseWriter, r *http.Request) {
-		answer(w, http.StatusOK, api.BatchResult{}, api.NodeList{ClusterID: "shop", Nodes: []api.NodeAddress{
+		writeResult(w, http.StatusOK, api.BatchResult{}, api.NodeList{ClusterID: "shop", Nodes: []api.NodeAddress{
 			{ID: "n1", HTTP: strings.TrimPrefix(s.URL, "http://"), Alive: true},
 		}})
 	})
@@ -55,7 +55,7 @@ func newShop(stock map[string]int64) *shop {
 	return s
 }
 
-func (s *shop) reserve(key string, q *api.ReserveRequest) api.BatchResult {
+func (s *fakeServer) reserve(key string, q *api.ReserveRequest) api.BatchResult {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if left := s.stock[q.SKU]; left < q.Quantity {
@@ -64,14 +64,15 @@ func (s *shop) reserve(key string, q *api.ReserveRequest) api.BatchResult {
 		}}
 	}
 	s.stock[q.SKU] -= q.Quantity
-	id := fmt.Sprintf("r-%d", len(s.held)/2+1)
+	id := fmt.Sprintf("r-%d", len(s.reservations)/2+1)
 	r := &api.Reservation{ID: id, Status: api.StatusReserved, Lines: []api.Line{{SKU: q.SKU, Quantity: q.Quantity}}}
-	s.held[key], s.held[id] = r, r
+	s.reservations[key], s.reservations[id] = r, r
 	return api.BatchResult{Status: http.StatusCreated, Reservation: r}
 }
 
-// answer writes the reservation or problem of a result, or another document.
-func answer(w http.ResponseWriter, status int, r api.BatchResult, other ...any) {
+// writeResult writes the reservation or the problem of a result. If another document is given, it writes that
+// instead.
+func writeResult(w http.ResponseWriter, status int, r api.BatchResult, other ...any) {
 	var document any = r.Reservation
 	if r.Problem != nil {
 		document = r.Problem
@@ -80,5 +81,5 @@ func answer(w http.ResponseWriter, status int, r api.BatchResult, other ...any) 
 		document = other[0]
 	}
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(document) // the client may have left
+	_ = json.NewEncoder(w).Encode(document) // The client may have disconnected.
 }

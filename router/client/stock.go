@@ -19,7 +19,7 @@ type Stock struct{ c *Client }
 // NewStock returns a [Stock] for the given configuration. [Config.Nodes] must list admin ports. A Stock uses
 // only these addresses, and does not discover other nodes.
 func NewStock(cfg Config) (*Stock, error) {
-	cfg.FixedNodes = true // nodes name their data ports
+	cfg.FixedNodes = true // Discovery would return data ports instead of admin ports.
 	c, err := New(cfg)
 	if err != nil {
 		return nil, err
@@ -73,7 +73,8 @@ func (s *Stock) Adjust(ctx context.Context, key, sku string, r api.AdjustRequest
 // r.Booked are zero, because it cannot distinguish a Booked value of 0 from a missing one. Use
 // [Stock.CountByBooked] if the value can be 0.
 func (s *Stock) Count(ctx context.Context, key, sku string, r api.CountRequest) (*api.SKUVersion, error) {
-	if r.CountedAt == 0 && r.Booked == 0 { // it would be a count from before the first delivery, and all since would be added
+	// The server would treat this as a count from before the first restock, and add all later stock movements to it.
+	if r.CountedAt == 0 && r.Booked == 0 {
 		return nil, errors.New("count: the time of the count is missing: set CountedAt, or call CountByBooked if Booked is 0")
 	}
 	return s.do(ctx, "count", key, sku, &r)

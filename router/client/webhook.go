@@ -18,10 +18,11 @@ import (
 	"stockade/router/api"
 )
 
-// webhookAge is how old a webhook may be, or how far ahead its clock.
+// maxWebhookClockSkew is how far the timestamp of a webhook may differ from the local clock, in either direction.
 const webhookAge = 5 * time.Minute
 
-// leastSecret is how many bytes a secret has at least. Everybody could sign with an empty one.
+// minWebhookSecretBytes is the minimum length of a decoded secret. Anyone could forge a signature with an empty
+// secret.
 const leastSecret = 24
 
 // ErrWebhookSecret means that a webhook secret is empty or malformed. Check your application's configuration.
@@ -40,7 +41,9 @@ var ErrWebhook = errors.New("webhook verification failed")
 //
 // An event can be delivered more than once. Use its ID to detect duplicates.
 func WebhookEvent(secret string, header http.Header, body []byte) (e api.Event, err error) {
-	id, at, signatures := header.Get("Webhook-Id"), header.Get("Webhook-Timestamp"), header.Get("Webhook-Signature")
+	id := header.Get("Webhook-Id")
+	at := header.Get("Webhook-Timestamp")
+	signatures := header.Get("Webhook-Signature")
 	right, err := signature(secret, id, at, body)
 	seconds, unread := strconv.ParseInt(at, 10, 64)
 	switch {
@@ -56,13 +59,13 @@ func WebhookEvent(secret string, header http.Header, body []byte) (e api.Event, 
 	return e, json.Unmarshal(body, &e)
 }
 
-// forged is ErrWebhook with its cause.
+// webhookError describes why a webhook failed verification. It matches ErrWebhook.
 type forged string
 
 // Error implements error.
 func (f forged) Error() string { return string(f) }
 
-// Unwrap gives ErrWebhook.
+// Unwrap returns ErrWebhook.
 func (forged) Unwrap() error { return ErrWebhook }
 
 // NewWebhookSecret generates a random webhook secret, for use with "stockade events --secrets" and

@@ -8,18 +8,21 @@ import (
 	"time"
 )
 
-// Answer is the outcome in an HTTP answer about a reservation or the stock.
+// Response is the part of an HTTP response that the checker evaluates.
 type Answer struct {
 	Outcome Outcome
 	ID      string
-	Has     int       // units of the reservation; 0: none or not in the answer
-	Away    int       // how many were shipped, also if they came back
-	Lacks   bool      // some of its units have not come
-	Expires time.Time // zero if not in the answer
-	Code    string    // code of a refusal, or a description of an odd answer
+	// The units in the reservation. 0 if there are none or they are not reported.
+	Has int
+	// The units that were shipped, including those that were returned later.
+	Away    int
+	Lacks   bool      // Whether some units are backordered.
+	Expires time.Time // The expiry time. It is zero if the response has none.
+	// The error code of a rejection, or a description of an invalid response.
+	Code string
 }
 
-// statuses and codes map the API's texts to outcomes.
+// These maps convert the API's reservation statuses and error codes to outcomes.
 var (
 	statuses = map[string]Outcome{"reserved": Held, "confirmed": Sold, "canceled": Canceled, "expired": Expired}
 	codes    = map[string]Outcome{
@@ -28,8 +31,8 @@ var (
 	}
 )
 
-// successes are the possible outcomes of a successful call. A repeated reservation has its
-// first answer; a confirmation may be repeated after a return.
+// successOutcomes lists the outcomes that a successful call of each kind can have. A retried reserve request gets
+// its original response. A confirm request may be retried after all units were returned.
 var successes = map[Kind][]Outcome{
 	Reserve: {Held},
 	Confirm: {Sold, Returned},
@@ -41,8 +44,8 @@ var successes = map[Kind][]Outcome{
 	Read:    {Held, Sold, Returned, Canceled, Expired},
 }
 
-// ParseAnswer parses the answer to a call; status 0 means that there was none. Anything
-// that is not an answer of the API is Odd, so that the check reports it.
+// ParseResponse parses the response to a call. A status of 0 means that no response arrived. A response that the
+// API does not allow gets the outcome Invalid, which Check reports as a violation.
 func ParseAnswer(kind Kind, status int, body []byte) Answer {
 	switch {
 	case status == http.StatusServiceUnavailable, status == http.StatusTooManyRequests:
@@ -56,20 +59,20 @@ func ParseAnswer(kind Kind, status int, body []byte) Answer {
 	case status < http.StatusOK, status >= http.StatusMultipleChoices:
 		return odd(status, body)
 	case !json.Valid(body):
-		return Answer{Outcome: Unknown} // it was truncated
+		return Answer{Outcome: Unknown} // The body was truncated.
 	case kind == Restock, kind == Adjust, kind == Count:
 		return parseStock(status, body)
 	}
 	return parseReservation(kind, status, body)
 }
 
-// odd is an answer that Stockade must never send.
+// invalidResponse describes a response that Stockade must never send.
 func odd(status int, body []byte) Answer {
 	return Answer{Outcome: Odd, Code: fmt.Sprintf("%d %.200q", status, body)}
 }
 
-// parseReservation parses a reservation. It distinguishes a reservation without units from
-// an answer without the number.
+// parseReservation parses a successful response that contains a reservation. It distinguishes a reservation whose
+// units were all returned from a response that has no lines.
 func parseReservation(kind Kind, status int, body []byte) Answer {
 	type line struct {
 		Quantity int `json:"quantity"`
@@ -85,7 +88,12 @@ func parseReservation(kind Kind, status int, body []byte) Answer {
 	if err := json.Unmarshal(body, &document); err != nil {
 		return odd(status, body)
 	}
-	a := Answer{Outcome: statuses[document.Status], ID: document.ID, Lacks: len(document.Lacking) > 0, Expires: document.ExpiresAt}
+	a := Answer{
+		Outcome: statuses[document.Status],
+		ID:      document.ID,
+		Lacks:   len(document.Lacking) > 0,
+		Expires: document.ExpiresAt,
+	}
 	for _, l := range document.Lines {
 		a.Has += l.Quantity
 	}
@@ -101,7 +109,7 @@ func parseReservation(kind Kind, status int, body []byte) Answer {
 	return a
 }
 
-// parseStock parses the answer to a change of the stock, which has at least the SKU.
+// parseStockChange parses the successful response to a stock change, which must contain the SKU.
 func parseStock(status int, body []byte) Answer {
 	var document struct {
 		SKU string `json:"sku"`
@@ -112,14 +120,15 @@ func parseStock(status int, body []byte) Answer {
 	return Answer{Outcome: Done}
 }
 
-// parseProblem parses a refusal.
+// parseProblem parses a rejection.
 func parseProblem(body []byte) (a Answer) {
 	var document struct {
 		Code string `json:"code"`
 	}
-	_ = json.Unmarshal(body, &document) // refusals without a code are not judged
+	_ = json.Unmarshal(body, &document) // A rejection without a code is not checked.
 	a.Code = document.Code
-	if a.Outcome = codes[a.Code]; a.Outcome == "" {
+	a.Outcome = codes[a.Code]
+	if a.Outcome == "" {
 		a.Outcome = Refused
 	}
 	return a

@@ -47,12 +47,12 @@ func TestParseAnswer(t *testing.T) {
 	} {
 		a := ParseAnswer(c.kind, c.status, []byte(c.body))
 		if a.Outcome != c.want || a.ID != c.id || a.Expires.IsZero() != (c.body != reserved) {
-			t.Errorf("%s %d %s: %+v", c.kind, c.status, c.body, a)
+			t.Errorf("%s %d %s: got %+v, want %s with the ID %q and the body's expiry", c.kind, c.status, c.body, a, c.want, c.id)
 		}
 	}
 }
 
-// Anything that is not an answer of the API is Odd, with a description.
+// TestInvalidResponses checks that a response that the API does not allow is Invalid and has a short description.
 func TestOddAnswers(t *testing.T) {
 	for _, c := range []struct {
 		kind   Kind
@@ -79,10 +79,10 @@ func TestOddAnswers(t *testing.T) {
 	} {
 		a := ParseAnswer(c.kind, c.status, []byte(c.body))
 		if a.Outcome != Odd || a.ID != "" || a.Code == "" {
-			t.Errorf("%s %d %s: %+v", c.kind, c.status, c.body, a)
+			t.Errorf("%s %d %s: got %+v, want an invalid outcome with a description and no ID", c.kind, c.status, c.body, a)
 		}
 	}
 	if a := ParseAnswer(Read, 200, []byte(`"`+strings.Repeat("x", 9999)+`"`)); a.Outcome != Odd || len(a.Code) > 300 {
-		t.Errorf("%d characters: %+v", len(a.Code), a)
+		t.Errorf("got a description of %d characters in %+v, want an invalid outcome and at most 300", len(a.Code), a)
 	}
 }

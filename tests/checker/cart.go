@@ -2,9 +2,10 @@ package checker
 
 import "time"
 
-// Changes of carts. A call of the kind Change has the units that its reservation gets more; negative: fewer.
+// This file handles cart changes. For a call of the kind Change, Units is the number of units to add to the
+// reservation, or a negative number to remove units.
 
-// afterChange handles the answer to a change of a cart. A repetition gets the first answer.
+// afterChange returns the possible states after the response to a cart change. A retry gets the original response.
 func (r reservation) afterChange(c *Call, slack time.Duration) (may []reservation) {
 	for _, g := range r.ops {
 		if g.op != c.Op {
@@ -28,8 +29,8 @@ func (r reservation) afterChange(c *Call, slack time.Duration) (may []reservatio
 	return may
 }
 
-// firstAttempt is when a refusal may have been decided at the earliest. That of a change is recorded: it may be the answer to an
-// earlier attempt, which was lost.
+// earliestDecisionTime returns the earliest time at which a rejection may have been decided. Stockade stores the
+// rejection of a change, so it may be the result of an earlier attempt whose response was lost.
 func firstAttempt(refused *Call, calls []Call) time.Duration {
 	first := refused.Begin
 	for i := range calls {
@@ -40,18 +41,22 @@ func firstAttempt(refused *Call, calls []Call) time.Duration {
 	return first
 }
 
-// parts returns a hold as several, if its cart was changed: what came later, and what left before the rest, are holds
-// of their own. Their sum is right at any time.
+// splitByCartChanges splits a hold into one hold for the units that stay throughout, and one for the units that
+// each cart change added or removed. At any time, the parts add up to the units in the cart.
 func (h hold) parts(calls []Call) []hold {
 	all := []hold{h}
 	for _, c := range changesOf(calls, Change) {
 		part := h
 		part.returns = nil
 		if c.units > 0 {
-			part.units, part.begun, part.held = c.units, max(h.begun, c.begun), max(h.held, c.done)
+			part.units = c.units
+			part.begun = max(h.begun, c.begun)
+			part.held = max(h.held, c.done)
 		} else {
 			all[0].units += c.units
-			part.units, part.ending, part.over = -c.units, min(h.ending, c.begun), min(h.over, c.done)
+			part.units = -c.units
+			part.ending = min(h.ending, c.begun)
+			part.over = min(h.over, c.done)
 		}
 		all = append(all, part)
 	}

@@ -15,37 +15,37 @@ import (
 type Rules struct {
 	// Stock is the initial number of units of each SKU.
 	Stock map[string]int
-	// Slack is how far log time may be ahead of the recorder's clock, and Late how far
-	// behind.
+	// MaxClockAhead is how far a shard's log time may be ahead of the recorder's clock. MaxClockBehind is how far
+	// it may be behind.
 	Slack, Late time.Duration
-	// Stale is how old the data behind a refusal may be when its call begins.
+	// MaxStaleness is how old the stock levels behind a rejection may be when the call begins.
 	Stale time.Duration
-	// Retake: expired reservations can still be confirmed if there are units.
+	// AllowLateConfirm is true if an expired reservation can still be confirmed while units are available.
 	Retake bool
-	// Patience limits the search for an order of all calls of one SKU. SKUs that are
-	// undecided by then are counted. 0: SKUs are only checked by their sums.
+	// SearchTimeout limits the search for a linearization of all calls of one SKU. If it expires, the SKU is
+	// reported as undecided. If it is 0, only the totals of each SKU are checked.
 	Patience time.Duration
 }
 
 // Final is the state of the cluster after all calls have ended.
 type Final struct {
-	// At is the time of that state.
+	// At is the time when the state was read.
 	At time.Duration
-	// Status has the state of some reservations by ID: Held, Sold, Returned, Canceled or
-	// Expired.
+	// Status maps the IDs of some reservations to their states: Reserved, Sold, Returned, Canceled or Expired.
 	Status map[string]Outcome
-	// Has is how many units they have; 0: none or unknown.
+	// ReservationUnits maps the same IDs to their units. A value of 0 means that there are none or the number is
+	// unknown.
 	Has map[string]int
-	// Taken is how many units of each SKU are held, or sold and not shipped.
+	// ReservedOrCommitted is the number of units of each SKU that are reserved, or sold and not shipped.
 	Taken map[string]int
-	// OnHand is how many units of each SKU are in the house; a missing SKU is unknown.
+	// OnHand is the number of on-hand units of each SKU. The level of a missing SKU is not checked.
 	OnHand map[string]int
 }
 
-// Violation is something that no correct stock could have answered.
+// Violation describes responses that no correct cluster could have given.
 type Violation struct {
-	What  string // a sentence
-	Calls []Call // the calls that prove it
+	What  string // One sentence that describes the violation.
+	Calls []Call // The calls that prove the violation.
 }
 
 // String implements fmt.Stringer.
@@ -59,7 +59,7 @@ func (v Violation) String() string {
 	return b.String()
 }
 
-// details describes the less common fields of a call.
+// formatOptionalFields formats those optional fields of a call that are set.
 func (c *Call) details() (text string) {
 	if c.Op != "" {
 		text += " by " + c.Op
@@ -86,17 +86,17 @@ func (c *Call) details() (text string) {
 type Report struct {
 	Violations []Violation
 	Calls      int
-	Open       int // calls with an unknown outcome
-	Keys       int // number of keys; porcupine decides each
+	Open       int // The number of calls with an unknown outcome.
+	Keys       int // The number of reservation keys that were checked.
 	Refusals   int
-	Done       map[Kind]int // successful calls, including repeated ones
-	// Ordered are the SKUs for which an order of all calls was found. The others were
-	// checked by their sums: Undecided, because there were too many calls or the search
-	// took too long; the rest because holds expired.
+	Done       map[Kind]int // The number of successful calls, including retries.
+	// Linearized lists the SKUs for which a linearization of all calls was found. Undecided lists the SKUs that had
+	// too many calls, or whose search timed out. The search is skipped for SKUs with expired reservations. The
+	// totals of every SKU are checked in any case.
 	Ordered, Undecided []string
 }
 
-// String implements fmt.Stringer: one line.
+// String summarizes the report in one line.
 func (r Report) String() string {
 	return fmt.Sprintf("%d calls, %d of them without a known outcome; %d keys and %d refusals; done were %v; SKUs with an order of all calls: %v, undecided: %v; %d violations",
 		r.Calls, r.Open, r.Keys, r.Refusals, r.Done, r.Ordered, r.Undecided, len(r.Violations))
@@ -128,22 +128,23 @@ func Check(calls []Call, rules Rules, final *Final) Report {
 	return c.report
 }
 
-// checker collects violations.
+// checker holds the state of one call of Check.
 type checker struct {
 	rules    Rules
-	end      time.Duration // after all calls
+	end      time.Duration // A time after the end of all calls.
 	report   Report
 	holds    map[string][]hold // by SKU
 	changes  map[string][]change
 	refusals map[string][]refusal
-	late     map[string]int // units possibly held by attempts that arrived after a refusal
+	// Units by SKU that an attempt may have reserved by arriving after its retry was rejected.
+	late map[string]int
 }
 
 func (c *checker) found(calls []Call, format string, args ...any) {
 	c.report.Violations = append(c.report.Violations, Violation{fmt.Sprintf(format, args...), calls})
 }
 
-// call counts a call and checks it on its own.
+// checkCall counts a call in the report, and checks the rules that need no other calls.
 func (c *checker) call(call *Call) {
 	if call.open() {
 		c.report.Open++
@@ -159,7 +160,7 @@ func (c *checker) call(call *Call) {
 	}
 }
 
-// ids reports reservations with two keys.
+// checkUniqueIDs reports a violation if two idempotency keys got the same reservation.
 func (c *checker) ids(calls []Call) {
 	first := map[string]Call{}
 	for _, call := range calls {
@@ -174,7 +175,8 @@ func (c *checker) ids(calls []Call) {
 	}
 }
 
-// key checks the calls of one key, and records which units its reservation takes.
+// checkKey checks that the calls of one key are linearizable. It records the key's holds and rejections for
+// checkSKU.
 func (c *checker) key(key string, calls []Call, final *Final) {
 	all := calls
 	if final != nil {
@@ -196,7 +198,8 @@ func (c *checker) key(key string, calls []Call, final *Final) {
 	}
 }
 
-// finalReads returns the final state of a key's reservation as read calls.
+// finalReads returns the final state of a key's reservation as a read call. It returns nil if that state is not
+// known.
 func finalReads(calls []Call, final *Final, end time.Duration) (reads []Call) {
 	for _, call := range calls {
 		status, known := final.Status[call.ID]
@@ -210,9 +213,11 @@ func finalReads(calls []Call, final *Final, end time.Duration) (reads []Call) {
 	return reads
 }
 
-// sku checks the units of one SKU.
+// checkSKU checks that a SKU was never oversold, and that each rejection for insufficient stock was justified.
 func (c *checker) sku(sku string) {
-	stock, holds, changes := c.rules.Stock[sku], c.holds[sku], c.changes[sku]
+	stock := c.rules.Stock[sku]
+	holds := c.holds[sku]
+	changes := c.changes[sku]
 	for _, l := range certain(holds, changes) {
 		if l.units > stock {
 			_, most := stockAt(stock, changes, l.at)
@@ -229,11 +234,11 @@ func (c *checker) sku(sku string) {
 	c.order(sku, holds, c.refusals[sku])
 }
 
-// maxOrdered limits the calls of a SKU for which an order is searched: the memory for that
-// grows with the square of their number.
+// maxLinearizedOperations limits the operations of a SKU for which a linearization is searched. The memory for the
+// search grows with the square of their number.
 const maxOrdered = 5000
 
-// order searches for an order of all changes of a SKU.
+// linearizeSKU searches for a linearization of all operations on a SKU's units, and adds the result to the report.
 func (c *checker) order(sku string, holds []hold, refusals []refusal) {
 	if c.rules.Patience == 0 {
 		return
@@ -256,7 +261,7 @@ func (c *checker) order(sku string, holds []hold, refusals []refusal) {
 	}
 }
 
-// final compares the final state with the acknowledged calls.
+// checkFinalState checks that the final stock levels of a SKU are within the bounds that the responses imply.
 func (c *checker) final(sku string, final *Final) {
 	least, most := 0, c.late[sku]
 	leastAway, mostAway := 0, 0
@@ -264,7 +269,7 @@ func (c *checker) final(sku string, final *Final) {
 		if h.over < forever {
 			continue
 		}
-		certainly, perhaps := stockAt(0, h.returns, forever-1) // returned units
+		certainly, perhaps := stockAt(0, h.returns, forever-1)
 		leastLeft, mostLeft := 0, h.units-certainly
 		if h.held < forever && h.ending == forever {
 			leastLeft = h.units - perhaps
@@ -291,7 +296,8 @@ func (c *checker) final(sku string, final *Final) {
 	}
 }
 
-// Progress returns the ends of faults after which no call succeeded within the given time.
+// FindStalls returns those times in healed, at which faults ended, after which no call got a definite response
+// within the given duration.
 func Progress(calls []Call, healed []time.Duration, within time.Duration) (stuck []time.Duration) {
 	var done []time.Duration
 	for _, c := range calls {
@@ -309,7 +315,7 @@ func Progress(calls []Call, healed []time.Duration, within time.Duration) (stuck
 	return stuck
 }
 
-// Draw draws the calls of one key as an HTML page.
+// WriteVisualization writes an HTML page that shows the calls of one key and the search for their linearization.
 func Draw(w io.Writer, calls []Call, rules Rules) error {
 	m := keyModel(&rules)
 	_, info := porcupine.CheckOperationsVerbose(m, operations(calls), time.Minute)

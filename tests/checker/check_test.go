@@ -17,10 +17,10 @@ const ms = time.Millisecond
 
 var usual = Rules{Stock: map[string]int{"s": 3}, Slack: ms, Stale: 5 * ms, Patience: time.Minute}
 
-// at is a number of milliseconds.
+// millis returns a duration of n milliseconds.
 func at(n int) time.Duration { return time.Duration(n) * ms }
 
-// reserve is a call that reserved units of s between two times in milliseconds.
+// reserveCall returns a call that reserves units of the SKU s. Its start and end are in milliseconds.
 func reserve(key string, units int, from, to int, o Outcome, id string) Call {
 	return Call{Kind: Reserve, Key: key, SKU: "s", Units: units, Span: Span{at(from), at(to)}, Outcome: o, ID: id}
 }
@@ -29,27 +29,32 @@ func act(kind Kind, key, id string, from, to int, o Outcome) Call {
 	return Call{Kind: kind, Key: key, ID: id, SKU: "s", Span: Span{at(from), at(to)}, Outcome: o}
 }
 
-// until sets the expiry of a hold.
+// withExpiry returns the call with an expiry time, in milliseconds, in its response.
 func until(c Call, expires int) Call {
 	c.Expires = at(expires)
 	return c
 }
 
-// sample is a history with its expected violation, if any.
+// historyCase is an operation history and a part of the violation that it should cause. If wantViolation is empty,
+// the history is correct.
 type sample struct {
 	calls []Call
 	final *Final
 	wrong string
 }
 
-// judge checks samples, each by its name.
+// checkHistories checks each history in a subtest.
 func judge(t *testing.T, samples map[string]sample) {
 	t.Helper()
 	for name, c := range samples {
 		t.Run(name, func(t *testing.T) {
 			r := Check(c.calls, usual, c.final)
-			if c.wrong == "" && len(r.Violations) > 0 || c.wrong != "" && !slices.ContainsFunc(r.Violations, func(v Violation) bool { return strings.Contains(v.String(), c.wrong) }) {
-				t.Errorf("found %v", r.Violations)
+			isExpected := func(v Violation) bool { return strings.Contains(v.String(), c.wrong) }
+			if c.wrong == "" && len(r.Violations) > 0 {
+				t.Errorf("got the violations %v, want none", r.Violations)
+			}
+			if c.wrong != "" && !slices.ContainsFunc(r.Violations, isExpected) {
+				t.Errorf("got the violations %v, want one that contains %q", r.Violations, c.wrong)
 			}
 		})
 	}
@@ -57,44 +62,44 @@ func judge(t *testing.T, samples map[string]sample) {
 
 func TestHistories(t *testing.T) {
 	judge(t, map[string]sample{
-		"a sale": {calls: []Call{
+		"sale": {calls: []Call{
 			reserve("a", 2, 1, 2, Held, "r1"), act(Confirm, "a", "r1", 3, 4, Sold), reserve("b", 2, 10, 11, Short, ""),
 		}, final: &Final{Status: map[string]Outcome{"r1": Sold}, Taken: map[string]int{"s": 2}}},
-		"a repetition": {calls: []Call{
+		"retry": {calls: []Call{
 			reserve("a", 2, 1, 2, Unknown, ""), reserve("a", 2, 3, 4, Held, "r1"), reserve("a", 2, 5, 6, Held, "r1"),
 		}},
-		"a repetition with another reservation": {calls: []Call{
+		"retry gets another reservation": {calls: []Call{
 			reserve("a", 1, 1, 2, Held, "r1"), reserve("a", 1, 5, 6, Held, "r2"),
 		}, wrong: "key a"},
-		"a repetition that is refused": {calls: []Call{
+		"retry is rejected": {calls: []Call{
 			reserve("a", 3, 1, 2, Held, "r1"), reserve("a", 3, 5, 6, Short, ""),
 		}, wrong: "key a"},
 		"two keys with one reservation": {calls: []Call{
 			reserve("a", 1, 1, 2, Held, "r1"), reserve("b", 1, 5, 6, Held, "r1"),
 		}, wrong: "two keys"},
-		"unknown comes true late": {calls: []Call{
+		"attempt with an unknown outcome takes effect late": {calls: []Call{
 			reserve("a", 3, 1, 2, Unknown, ""), reserve("b", 3, 3, 4, Held, "r2"), act(Cancel, "b", "r2", 5, 6, Canceled),
 			reserve("a", 3, 10, 11, Held, "r1"),
 		}},
-		"too much is held": {calls: []Call{
+		"oversold": {calls: []Call{
 			reserve("a", 2, 1, 2, Held, "r1"), reserve("b", 2, 3, 4, Held, "r2"),
 		}, wrong: "4 units of s are held"},
-		"a unit is sold again while it is perhaps given back": {calls: []Call{
+		"units are reserved during a concurrent cancel": {calls: []Call{
 			reserve("a", 3, 1, 2, Held, "r1"), act(Cancel, "a", "r1", 3, 9, Canceled), reserve("b", 3, 4, 5, Held, "r2"),
 		}},
-		"a refusal although there was enough": {calls: []Call{
+		"rejection although enough units are available": {calls: []Call{
 			reserve("a", 1, 1, 2, Held, "r1"), reserve("b", 2, 10, 11, Short, ""),
 		}, wrong: "2 units of s were refused"},
-		"a refusal beside somebody who perhaps has it": {calls: []Call{
+		"unknown outcome justifies a rejection": {calls: []Call{
 			reserve("a", 2, 1, 2, Unknown, ""), reserve("b", 2, 10, 11, Short, ""),
 		}},
-		"a refusal soon after units came back": {calls: []Call{
+		"rejection soon after units were released": {calls: []Call{
 			reserve("a", 3, 1, 2, Held, "r1"), act(Cancel, "a", "r1", 3, 4, Canceled), reserve("b", 2, 8, 10, Short, ""),
 		}},
-		"a refusal long after units came back": {calls: []Call{
+		"rejection long after units were released": {calls: []Call{
 			reserve("a", 3, 1, 2, Held, "r1"), act(Cancel, "a", "r1", 3, 4, Canceled), reserve("b", 2, 10, 12, Short, ""),
 		}, wrong: "2 units of s were refused"},
-		"each refusal has its moment, but not in one order": {calls: []Call{
+		"oversold by an attempt with an unknown outcome": {calls: []Call{
 			reserve("a", 3, 20, 21, Held, "r1"), reserve("b", 3, 30, 90, Short, ""), act(Cancel, "a", "r1", 22, 24, Canceled),
 			reserve("c", 3, 40, 80, Unknown, ""), reserve("d", 3, 60, 61, Held, "r2"), reserve("c", 3, 62, 63, Held, "r3"),
 		}, wrong: "6 units"},
@@ -104,60 +109,60 @@ func TestHistories(t *testing.T) {
 		"expired in time": {calls: []Call{
 			until(reserve("a", 3, 1, 2, Held, "r1"), 10), act(Confirm, "a", "r1", 13, 14, Expired), reserve("b", 3, 15, 16, Held, "r2"),
 		}},
-		"expired, and then canceled for good": {calls: []Call{
+		"expired and then canceled": {calls: []Call{
 			until(reserve("a", 3, 1, 2, Held, "r1"), 10), act(Extend, "a", "r1", 13, 14, Expired), act(Cancel, "a", "r1", 15, 16, Canceled),
 			act(Read, "a", "r1", 17, 18, Canceled),
 		}},
-		"canceled, and then expired": {calls: []Call{
+		"canceled and then expired": {calls: []Call{
 			until(reserve("a", 3, 1, 2, Held, "r1"), 10), act(Cancel, "a", "r1", 15, 16, Canceled), act(Read, "a", "r1", 17, 18, Expired),
 		}, wrong: "key a"},
 		"expired early": {calls: []Call{
 			until(reserve("a", 1, 1, 2, Held, "r1"), 10), act(Confirm, "a", "r1", 3, 4, Expired),
 		}, wrong: "key a"},
-		"sold early to somebody else": {calls: []Call{
+		"units are reserved again before the expiry": {calls: []Call{
 			until(reserve("a", 3, 1, 2, Held, "r1"), 10), reserve("b", 3, 4, 5, Held, "r2"), act(Read, "a", "r1", 12, 13, Expired),
 		}, wrong: "6 units of s are held"},
-		"confirmed late": {calls: []Call{
+		"confirmed after the expiry": {calls: []Call{
 			until(reserve("a", 1, 1, 2, Held, "r1"), 10), act(Read, "a", "r1", 12, 13, Expired), act(Confirm, "a", "r1", 15, 16, Sold),
 		}, wrong: "key a"},
-		"canceled and confirmed at once": {calls: []Call{
+		"canceled and confirmed concurrently": {calls: []Call{
 			reserve("a", 1, 1, 2, Held, "r1"), act(Cancel, "a", "r1", 3, 6, Canceled), act(Confirm, "a", "r1", 3, 6, Sold),
 		}, wrong: "key a"},
-		"a cancellation that nobody knows of": {calls: []Call{
+		"cancel with an unknown outcome takes effect late": {calls: []Call{
 			reserve("a", 1, 1, 2, Held, "r1"), act(Cancel, "a", "r1", 3, 4, Unknown), act(Read, "a", "r1", 5, 6, Held), act(Read, "a", "r1", 7, 8, Canceled),
 		}},
-		"a cancellation that is undone": {calls: []Call{
+		"cancel is undone": {calls: []Call{
 			reserve("a", 1, 1, 2, Held, "r1"), act(Cancel, "a", "r1", 3, 4, Canceled), act(Read, "a", "r1", 5, 6, Held),
 		}, wrong: "key a"},
-		"an answer from nowhere": {calls: []Call{act(Read, "a", "r1", 5, 6, Held)}, wrong: "key a"},
-		"it is gone": {calls: []Call{
+		"read of a reservation that was never created": {calls: []Call{act(Read, "a", "r1", 5, 6, Held)}, wrong: "key a"},
+		"reservation disappears": {calls: []Call{
 			reserve("a", 1, 1, 2, Held, "r1"), act(Read, "a", "r1", 5, 6, NotFound),
 		}, wrong: "key a"},
-		"it expires before the end": {calls: []Call{
+		"expired by the final state": {calls: []Call{
 			until(reserve("a", 1, 1, 2, Held, "r1"), 10),
 		}, final: &Final{At: 20 * ms, Status: map[string]Outcome{"r1": Expired}, Taken: map[string]int{"s": 0}}},
-		"it has expired by the end, before its time": {calls: []Call{
+		"expired too early in the final state": {calls: []Call{
 			until(reserve("a", 1, 1, 2, Held, "r1"), 30),
 		}, final: &Final{At: 20 * ms, Status: map[string]Outcome{"r1": Expired}, Taken: map[string]int{"s": 0}}, wrong: "key a"},
-		"the end has other states": {calls: []Call{
+		"final state has another status": {calls: []Call{
 			reserve("a", 1, 1, 2, Held, "r1"), act(Confirm, "a", "r1", 3, 4, Sold),
 		}, final: &Final{Status: map[string]Outcome{"r1": Held}, Taken: map[string]int{"s": 1}}, wrong: "key a"},
-		"the end has lost one": {calls: []Call{
+		"final state has lost a unit": {calls: []Call{
 			reserve("a", 1, 1, 2, Held, "r1"),
 		}, final: &Final{Taken: map[string]int{"s": 0}}, wrong: "in the end 0 units"},
-		"the end has one more": {calls: []Call{
+		"final state has an extra unit": {calls: []Call{
 			reserve("a", 1, 1, 2, Held, "r1"), reserve("b", 1, 1, 2, NotDone, ""),
 		}, final: &Final{Taken: map[string]int{"s": 2}}, wrong: "in the end 2 units"},
-		"the end has what nobody knew of": {calls: []Call{
+		"final state includes an unknown outcome": {calls: []Call{
 			reserve("a", 1, 1, 2, Unknown, ""),
 		}, final: &Final{Taken: map[string]int{"s": 1}}},
-		"an attempt may arrive after the refusal": {calls: []Call{
+		"attempt takes effect after its retry was rejected": {calls: []Call{
 			reserve("a", 1, 1, 2, Unknown, ""), reserve("b", 3, 1, 2, Held, "r1"), reserve("a", 1, 3, 4, Short, ""), act(Cancel, "b", "r1", 5, 6, Canceled),
 		}, final: &Final{Taken: map[string]int{"s": 1}}},
-		"but a refusal takes nothing": {calls: []Call{
+		"rejected attempt takes a unit": {calls: []Call{
 			reserve("b", 3, 1, 2, Held, "r1"), reserve("a", 1, 3, 4, Short, ""), act(Cancel, "b", "r1", 5, 6, Canceled),
 		}, final: &Final{Taken: map[string]int{"s": 1}}, wrong: "in the end 1 units"},
-		"it does not settle what came after": {calls: []Call{
+		"attempt after a rejection takes effect": {calls: []Call{
 			reserve("b", 3, 1, 2, Held, "r1"), reserve("a", 1, 3, 4, Short, ""), act(Cancel, "b", "r1", 5, 6, Canceled), reserve("a", 1, 7, 8, Unknown, ""),
 		}, final: &Final{Taken: map[string]int{"s": 1}}},
 	})
@@ -172,19 +177,20 @@ func TestLateConfirmationTakesAgain(t *testing.T) {
 		act(Read, "b", "r2", 24, 25, Expired), act(Confirm, "a", "r1", 27, 28, Sold),
 	}
 	if r := Check(calls, rules, nil); len(r.Violations) > 0 {
-		t.Errorf("found %v", r.Violations)
+		t.Errorf("got the violations %v, want none", r.Violations)
 	}
 }
 
-// server is a correct stock. Its clients lose some answers, and its holds last for hours.
+// modelServer is a correct inventory service for one SKU. Its reservations last for hours, so none expires in a
+// test.
 type server struct {
 	mu      sync.Mutex
 	began   time.Time
 	left    int
 	ids     map[string]string
-	first   map[string]Answer // first answers by key of reservations, changes, returns and restocks
-	now     map[string]Answer // current states by ID
-	changed map[string]bool   // carts by ID
+	first   map[string]Answer // The stored response to each request, by its kind and keys.
+	now     map[string]Answer // The current state of each reservation, by ID.
+	changed map[string]bool   // The IDs of the reservations whose carts were changed.
 	onHand  int
 }
 
@@ -192,7 +198,7 @@ func newServer(stock int) *server {
 	return &server{began: time.Now(), left: stock, onHand: stock, ids: map[string]string{}, first: map[string]Answer{}, now: map[string]Answer{}, changed: map[string]bool{}}
 }
 
-// do answers a call. Each key takes effect once.
+// apply executes a call and returns its response. Each idempotency key takes effect only once.
 func (s *server) do(c Call) Answer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -208,7 +214,9 @@ func (s *server) do(c Call) Answer {
 	case (c.Kind == Reserve || c.Kind == Adjust) && s.left < max(c.Units, -c.Units):
 		return Answer{Outcome: map[Kind]Outcome{Reserve: Short, Adjust: Refused}[c.Kind]}
 	case c.changesStock():
-		s.left, s.onHand, a = s.left+c.Units, s.onHand+c.Units, Answer{Outcome: Done}
+		s.left += c.Units
+		s.onHand += c.Units
+		a = Answer{Outcome: Done}
 	case c.Kind == Reserve:
 		a = Answer{Outcome: Held, ID: "r-" + c.Key, Has: c.Units, Expires: s.began.Add(time.Hour)}
 		s.left -= c.Units
@@ -233,7 +241,8 @@ func (s *server) do(c Call) Answer {
 		return Answer{Outcome: Refused}
 	case c.Kind == Return:
 		s.left += c.Units
-		if a.Has -= c.Units; a.Has == 0 {
+		a.Has -= c.Units
+		if a.Has == 0 {
 			a.Outcome = Returned
 		}
 	}
@@ -244,7 +253,7 @@ func (s *server) do(c Call) Answer {
 	return a
 }
 
-// buyer is a client of a server.
+// buyer is a client of a modelServer that records its calls.
 type buyer struct {
 	*server
 	recorder *Recorder
@@ -252,7 +261,7 @@ type buyer struct {
 	number   int
 }
 
-// ask sends a call once, and loses some answers.
+// sendOnce sends and records a call. It loses one in five responses.
 func (b *buyer) ask(c Call) Answer {
 	c.Client, c.SKU = b.number, "s"
 	p := b.recorder.Begin(c)
@@ -264,7 +273,7 @@ func (b *buyer) ask(c Call) Answer {
 	return a
 }
 
-// insist repeats a call until it is answered.
+// sendUntilResponse retries a call until a response arrives.
 func (b *buyer) insist(c Call) (a Answer) {
 	for a.Outcome = Unknown; a.Outcome == Unknown; {
 		a = b.ask(c)
@@ -272,7 +281,8 @@ func (b *buyer) insist(c Call) (a Answer) {
 	return a
 }
 
-// order makes a reservation with random operations on it, or changes the stock.
+// runRandomOrder creates a reservation and performs random operations on it. Sometimes it changes the stock
+// instead.
 func (b *buyer) order(key string) {
 	if n := b.rand.IntN(20); n < 3 {
 		b.insist(Call{Kind: []Kind{Restock, Adjust, Count}[n], Key: key, Units: []int{1, -1, 1}[n]})
@@ -307,8 +317,7 @@ func (b *buyer) order(key string) {
 	}
 }
 
-// sale runs concurrent clients against a server, and returns their calls and the final
-// state.
+// simulateSale runs concurrent buyers against a modelServer, and returns their calls and the final state.
 func sale(seed uint64, clients, orders, stock int) ([]Call, *Final) {
 	s := newServer(stock)
 	recorder := NewRecorder()
@@ -342,10 +351,10 @@ func TestCorrectServer(t *testing.T) {
 		calls, final := sale(seed, 4, 40, 20)
 		r := Check(calls, Rules{Stock: map[string]int{"s": 20}, Slack: ms, Patience: time.Minute}, final)
 		if len(r.Violations) > 0 {
-			t.Fatalf("seed %d: %v\n%v", seed, r, r.Violations[:1])
+			t.Fatalf("seed %d: got the report %v, want no violations; the first is\n%v", seed, r, r.Violations[:1])
 		}
 		if len(r.Ordered) == 0 {
-			t.Errorf("seed %d: no order was looked for: %v", seed, r)
+			t.Errorf("seed %d: got the report %v, want a linearized SKU", seed, r)
 		}
 		for kind, n := range r.Done {
 			done[kind] += n
@@ -353,13 +362,14 @@ func TestCorrectServer(t *testing.T) {
 	}
 	for _, kind := range kinds {
 		if done[kind] < 20 {
-			t.Errorf("%d times: %s", done[kind], kind)
+			t.Errorf("got %d successful %s calls, want at least 20", done[kind], kind)
 		}
 	}
 }
 
-// TestNoOrderIsNoticed has calls with correct sums at every time, but no valid order: b was
-// made before x was refused, so three have two units.
+// TestNonLinearizableSKUIsDetected checks a history whose totals are possible at every time, but which has no
+// linearization. The rejection of x implies that b was reserved earlier, so a, b and d together have more than the
+// two units in stock.
 func TestNoOrderIsNoticed(t *testing.T) {
 	calls := []Call{
 		reserve("a", 1, 0, 4, Held, "r1"),
@@ -370,20 +380,20 @@ func TestNoOrderIsNoticed(t *testing.T) {
 	}
 	rules := Rules{Stock: map[string]int{"s": 2}}
 	if r := Check(calls, rules, nil); len(r.Violations) > 0 {
-		t.Fatalf("by the sums: %v", r.Violations)
+		t.Fatalf("checking only the totals found %v, want no violations", r.Violations)
 	}
 	rules.Patience = time.Minute
 	r := Check(calls, rules, nil)
 	if len(r.Violations) != 1 || !strings.Contains(r.Violations[0].What, "no order") {
-		t.Errorf("%v: %v", r, r.Violations)
+		t.Errorf("got the report %v with %v, want one violation because there is no linearization", r, r.Violations)
 	}
-	rules.Stock["s"] = 3 // with one more, the refusal of x is wrong
+	rules.Stock["s"] = 3 // With one more unit, x should not have been rejected.
 	if r := Check(calls, rules, nil); len(r.Violations) == 0 {
-		t.Errorf("%v", r)
+		t.Errorf("got the report %v, want a violation", r)
 	}
 }
 
-// One answer is changed in a correct history.
+// TestCorruptedHistoriesAreDetected checks that changing one call of a correct history causes a violation.
 func TestChangedHistoriesAreNoticed(t *testing.T) {
 	const plenty = 150
 	changes := map[string]func(c *Call) bool{
@@ -414,20 +424,20 @@ func TestChangedHistoriesAreNoticed(t *testing.T) {
 				changed++
 				sameUnits(mine, mine[i])
 				if r := Check(mine, Rules{Stock: map[string]int{"s": plenty}, Slack: ms}, final); len(r.Violations) == 0 {
-					t.Fatalf("not noticed: %+v", mine[i])
+					t.Fatalf("the corrupted call %+v caused no violation, want one", mine[i])
 				}
 				if changed == 20 {
 					break
 				}
 			}
 			if changed == 0 {
-				t.Error("nothing was changed")
+				t.Error("the corruption applied to no call, want at least one")
 			}
 		})
 	}
 }
 
-// sameUnits sets the units of all attempts of a call.
+// setUnitsOfAllAttempts copies the units of one attempt to all other attempts of the same request.
 func sameUnits(calls []Call, as Call) {
 	for i := range calls {
 		if c := &calls[i]; c.Kind == as.Kind && c.Key == as.Key && c.Op == as.Op {
@@ -451,12 +461,12 @@ func TestFile(t *testing.T) {
 		}
 		again, err := Parse(&b)
 		if err != nil || !slices.Equal(again, calls) {
-			t.Fatalf("%v, %v", again, err)
+			t.Fatalf("Parse returned %v, %v, want %v", again, err, calls)
 		}
 	})
 	for _, bad := range []string{"{", "[]", `{"units":"x"}`, strings.Repeat("x", 2*maxLine)} {
 		if _, err := Parse(strings.NewReader(bad)); err == nil {
-			t.Errorf("%.20s… was read", bad)
+			t.Errorf("Parse accepted %.20s…, want an error", bad)
 		}
 	}
 }
@@ -468,13 +478,13 @@ func TestProgress(t *testing.T) {
 	}
 	stuck := Progress(calls, []time.Duration{0, 11 * ms, 90 * ms, 101 * ms}, 20*ms)
 	if !slices.Equal(stuck, []time.Duration{11 * ms, 101 * ms}) {
-		t.Errorf("stuck after %v", stuck)
+		t.Errorf("got stalls after %v, want 11ms and 101ms", stuck)
 	}
 }
 
 func TestDraw(t *testing.T) {
 	var b bytes.Buffer
 	if err := Draw(&b, []Call{reserve("a", 1, 1, 2, Held, "r1")}, usual); err != nil || !strings.Contains(b.String(), "r1") {
-		t.Errorf("%v: %.200s", err, b.String())
+		t.Errorf("got the error %v and the page %.200s, want a page that shows r1", err, b.String())
 	}
 }

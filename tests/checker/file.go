@@ -7,7 +7,7 @@ import (
 	"io"
 )
 
-// maxLine limits a line of a file.
+// maxLineBytes limits the length of a line in a history file.
 const maxLine = 64 << 10
 
 // Write writes calls as JSON, one per line.
@@ -22,7 +22,7 @@ func Write(w io.Writer, calls []Call) error {
 	return b.Flush()
 }
 
-// Parse reads a file of Write.
+// Parse reads calls in the format that Write produces.
 func Parse(r io.Reader) (calls []Call, err error) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxLine)

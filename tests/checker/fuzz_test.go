@@ -11,9 +11,9 @@ import (
 	"stockade/internal/testutil/fuzzing"
 )
 
-// Memory limits for answers and files of calls. An answer has a few short fields. A call
-// may take three bytes, and becomes a struct of some 230 in a growing list: that took 420
-// bytes per byte.
+// These constants limit the memory for parsing responses and history files. A response has only a few short fields.
+// A call can take just three bytes of input and becomes a struct of about 230 bytes in a growing slice, which was
+// measured at 420 bytes per input byte.
 const (
 	answerPerByte, readAlways = 16, 64 << 10
 	callsPerByte              = 512
@@ -21,8 +21,7 @@ const (
 
 var kinds = []Kind{Reserve, Confirm, Cancel, Read, Extend, Return, Restock, Adjust, Change, Ship, Count}
 
-// FuzzParseAnswer parses arbitrary answers. Every answer must have a valid outcome, and a
-// call that was certainly not done must not count as done.
+// FuzzParseAnswer checks that any response gets a valid outcome that is consistent with its HTTP status.
 func FuzzParseAnswer(f *testing.F) {
 	f.Add(byte(0), http.StatusCreated, []byte(`{"id":"r-1","status":"reserved","expires_at":"2026-01-01T00:00:01Z"}`))
 	f.Add(byte(1), http.StatusOK, []byte(`{"id":"r-1","status":"confirmed"}`))
@@ -45,13 +44,13 @@ func FuzzParseAnswer(f *testing.F) {
 			!slices.Contains(outcomes, a.Outcome),
 			a.Outcome == Odd && (a.ID != "" || a.Code == ""),
 			status/100 == 2 && a.Outcome != Odd && a.Outcome != Unknown && a.Outcome != Done && !slices.Contains(successes[kind], a.Outcome):
-			t.Errorf("%s answered %d with %q is %+v", kind, status, body, a)
+			t.Errorf("%s with status %d and body %q was parsed as %+v, want an outcome that fits the status", kind, status, body, a)
 		}
 	})
 }
 
-// FuzzParse parses arbitrary files of calls. Accepted ones must be equal after writing and
-// reading them again.
+// FuzzParse checks that any history file that Parse accepts has the same calls after it is written and parsed
+// again.
 func FuzzParse(f *testing.F) {
 	var file bytes.Buffer
 	call := Call{Client: 1, Server: "a", Kind: Reserve, Key: "k", ID: "r-1", SKU: "s", Units: 2, Span: Span{3, 4}, Wait: 5, Expires: 6, Outcome: Held, Op: "o", Has: 2, TTL: 7, Note: "n"}
@@ -74,10 +73,10 @@ func FuzzParse(f *testing.F) {
 			t.Fatal(err)
 		}
 		if slices.ContainsFunc(bytes.Split(file.Bytes(), []byte("\n")), func(line []byte) bool { return len(line) >= maxLine }) {
-			return // with its escapes a line can be too long
+			return // Escaping has made a line too long.
 		}
 		if again, err := Parse(&file); err != nil || !reflect.DeepEqual(again, calls) {
-			t.Errorf("%q is %+v, and written and read again %+v (%v)", data, calls, again, err)
+			t.Errorf("%q was parsed as %+v, but as %+v (error %v) after a round trip", data, calls, again, err)
 		}
 	})
 }

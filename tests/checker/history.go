@@ -1,22 +1,17 @@
-// Package checker records the requests of clients and their answers, and checks
-// afterwards whether one correct stock could have given all of them.
+// Package checker records an operation history, which consists of the requests of clients and their responses. It
+// then checks whether a correct cluster could have given all of those responses.
 //
-// A call with an unknown outcome (no answer, 504) may have been done at any time
-// after its start, or not at all. Within that, Check verifies:
-//
-//   - per idempotency key: is there an order in which one reservation, with its
-//     confirmations, cancellations, extensions, changes, shipments, returns and reads, gives these
-//     answers? So a key has one reservation; confirmed ones don't expire,
-//     others only after their time, including extensions; returned units come
-//     back once; and every acknowledged operation affects all later answers.
-//     This is linearizability, decided by anishathalye/porcupine.
-//   - per SKU: were there always enough units for everything that was certainly
-//     held? And was there a time during each refusal for lack of stock when
-//     there were really too few? If a SKU has few enough calls and no hold that
-//     expired, porcupine also decides the order of all its reservations. With
-//     restocks, adjustments and counts the number of units has two limits: with
-//     everything that may have been done, and with what certainly was.
-//   - at the end: does the cluster have exactly what clients were told?
+// A call with an unknown outcome, such as a lost response or a 504, may have taken effect at any time after its
+// start, or not at all. Allowing for that, Check verifies the following properties:
+//   - The calls of each idempotency key are linearizable, as decided by anishathalye/porcupine. The model is one
+//     reservation with its confirms, cancels, extensions, changes, shipments, returns and reads. A key therefore
+//     has only one reservation, and every acknowledged operation affects all later responses. A confirmed
+//     reservation never expires, and an open one does not expire early. Returned units come back only once.
+//   - Each SKU always had enough units for all reservations that certainly existed. During each rejection for
+//     insufficient stock, there may have been a time when too few units were available. Restocks, adjustments and
+//     counts give the stock an upper and a lower bound, depending on which of them have taken effect. If a SKU has
+//     few enough calls and no expired reservation, porcupine also checks that all of its calls are linearizable.
+//   - The final state of the cluster matches the responses that the clients received.
 package checker
 
 import (
@@ -28,70 +23,68 @@ import (
 // Kind is the operation of a call.
 type Kind string
 
-// The kinds of calls.
+// These constants are the kinds of calls.
 const (
 	Reserve Kind = "reserve"
 	Confirm Kind = "confirm"
 	Cancel  Kind = "cancel"
 	Read    Kind = "read"
 	Extend  Kind = "extend"
-	Change  Kind = "change"  // of the number of units that are held
-	Ship    Kind = "ship"    // all units of a confirmed reservation
-	Return  Kind = "return"  // returns units of a confirmed reservation
-	Restock Kind = "restock" // of a SKU, like Adjust and Count
+	Change  Kind = "change"  // Changes the number of reserved units.
+	Ship    Kind = "ship"    // Ships all units of a confirmed reservation.
+	Return  Kind = "return"  // Returns units of a confirmed reservation.
+	Restock Kind = "restock" // Like Adjust and Count, it applies to a SKU.
 	Adjust  Kind = "adjust"
-	Count   Kind = "count" // its units are how many more were found than by the counts before
+	Count   Kind = "count" // Its Units are the change in stock that the count finds.
 )
 
-// Outcome is the answer to a call, or what is known without one.
+// Outcome classifies the result of a call.
 type Outcome string
 
-// The outcomes of calls.
+// These constants are the outcomes of calls.
 const (
-	Unknown  Outcome = "unknown"   // it may have been done
-	NotDone  Outcome = "not_done"  // 503: certainly not done
-	Held     Outcome = "held"      // the reservation holds its units
-	Sold     Outcome = "sold"      // it is confirmed
-	Returned Outcome = "returned"  // it was confirmed, and all its units were returned
-	Canceled Outcome = "canceled"  // it was canceled
-	Expired  Outcome = "expired"   // it expired
-	Short    Outcome = "short"     // refused: not enough units
-	Refused  Outcome = "refused"   // refused for another reason, which this package does not judge
-	NotFound Outcome = "not_found" // there is no such reservation
-	NotSold  Outcome = "not_sold"  // a return was refused: it is not confirmed
-	Done     Outcome = "done"      // the stock was changed
-	Odd      Outcome = "odd"       // an answer that Stockade must never send, with unknown effect
+	Unknown  Outcome = "unknown"   // The call may have taken effect.
+	NotDone  Outcome = "not_done"  // 429 or 503: the call had no effect.
+	Held     Outcome = "held"      // The reservation is open and has its units.
+	Sold     Outcome = "sold"      // The reservation is confirmed.
+	Returned Outcome = "returned"  // The reservation is confirmed, and all units were returned.
+	Canceled Outcome = "canceled"  // The reservation is canceled.
+	Expired  Outcome = "expired"   // The reservation has expired.
+	Short    Outcome = "short"     // The call was rejected because of too few units.
+	Refused  Outcome = "refused"   // The call was rejected for a reason that is not checked.
+	NotFound Outcome = "not_found" // The reservation does not exist.
+	NotSold  Outcome = "not_sold"  // A shipment or return found the reservation unconfirmed.
+	Done     Outcome = "done"      // The stock change was applied.
+	Odd      Outcome = "odd"       // Stockade must never send this response. The effect is unknown.
 )
 
-// outcomes are all valid outcomes. Any other, as a client may have recorded for
-// an answer that it does not know, is a violation like Odd.
+// knownOutcomes lists all defined outcomes. Check treats any other value like Invalid.
 var outcomes = []Outcome{Unknown, NotDone, Held, Sold, Returned, Canceled, Expired, Short, Refused, NotFound, NotSold, Done, Odd}
 
-// Call is one request and its answer. Times are relative to the start of the
-// recorder.
+// Call is one request and its response. Times are relative to the start of the recorder.
 type Call struct {
 	Client int    `json:"client"`
-	Server string `json:"server,omitempty"` // the server asked
+	Server string `json:"server,omitempty"` // The server that received the request.
 	Kind   Kind   `json:"kind"`
-	Key    string `json:"key"`          // idempotency key of the reservation or of the stock change
-	Op     string `json:"op,omitempty"` // idempotency key of a change or a return
-	ID     string `json:"id,omitempty"` // of the reservation, if known
+	Key    string `json:"key"`          // The idempotency key of the reservation or stock change.
+	Op     string `json:"op,omitempty"` // The idempotency key of a change or return.
+	ID     string `json:"id,omitempty"` // The ID of the reservation, if known.
 	SKU    string `json:"sku,omitempty"`
-	Units  int    `json:"units,omitempty"` // units to reserve, return, add or remove (negative)
-	Has    int    `json:"has,omitempty"`   // units of the reservation in the answer; 0: not in the answer
-	Away   int    `json:"away,omitempty"`  // how many were shipped, also if they came back; 0: not in the answer
+	Units  int    `json:"units,omitempty"` // The units to reserve, return or add. Negative to remove units.
+	Has    int    `json:"has,omitempty"`   // The reservation's units in the response, or 0.
+	Away   int    `json:"away,omitempty"`  // The shipped units in the response, including returned ones, or 0.
 	Span
-	Wait    time.Duration `json:"wait,omitempty"`    // how long it could wait for units
-	TTL     time.Duration `json:"ttl,omitempty"`     // of an extension, from its time on
-	Expires time.Duration `json:"expires,omitempty"` // expiry of the hold; 0: unknown or after the history
+	Wait    time.Duration `json:"wait,omitempty"`    // How long the request could wait for units.
+	TTL     time.Duration `json:"ttl,omitempty"`     // The TTL that an extension requested.
+	Expires time.Duration `json:"expires,omitempty"` // The expiry time in the response, or 0.
 	Outcome Outcome       `json:"outcome"`
-	Note    string        `json:"note,omitempty"` // code of a refusal, or a description of an odd answer
+	Note    string        `json:"note,omitempty"` // An error code, or a description of an invalid response.
 }
 
-// open reports whether the outcome of a call is unknown.
+// hasUnknownOutcome reports whether it is unknown if the call took effect.
 func (c *Call) open() bool { return c.Outcome == Unknown || c.odd() }
 
-// odd reports whether a call has an answer that Stockade must never send.
+// hasInvalidResponse reports whether the call got a response that Stockade must never send.
 func (c *Call) odd() bool { return c.Outcome == Odd || !slices.Contains(outcomes, c.Outcome) }
 
 // changesStock reports whether a call changes the stock, not a reservation.
@@ -108,33 +101,37 @@ type Recorder struct {
 // NewRecorder returns a recorder whose time starts now.
 func NewRecorder() *Recorder { return &Recorder{began: time.Now()} }
 
-// Since converts a time to the history's.
+// Since converts a wall-clock time to the time since the start of the recorder.
 func (r *Recorder) Since(t time.Time) time.Duration { return t.Sub(r.began) }
 
-// Begin records the start of a call. Call End on the result once there is an
-// answer, or when no longer waiting for one.
+// Begin records the start of a call. Call End on the result when the response arrives, or when the client stops
+// waiting for it.
 func (r *Recorder) Begin(c Call) *Pending {
 	c.Begin = r.Since(time.Now())
 	return &Pending{recorder: r, call: c}
 }
 
-// Calls returns the ended calls in the order of their ends.
+// Calls returns the completed calls, in the order in which they ended.
 func (r *Recorder) Calls() []Call {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return append([]Call(nil), r.calls...)
 }
 
-// Pending is a call in progress.
+// PendingCall is a call in progress.
 type Pending struct {
 	recorder *Recorder
 	call     Call
 }
 
-// End records the answer to a call, which may also name its reservation.
-// a.Expires is by the cluster's clock.
+// End records the response to a call. If the response has a reservation ID, the call gets that ID. The expiry time
+// in the response comes from the cluster's clock.
 func (p *Pending) End(a Answer) {
-	p.call.End, p.call.Outcome, p.call.Has, p.call.Away, p.call.Note = p.recorder.Since(time.Now()), a.Outcome, a.Has, a.Away, a.Code
+	p.call.End = p.recorder.Since(time.Now())
+	p.call.Outcome = a.Outcome
+	p.call.Has = a.Has
+	p.call.Away = a.Away
+	p.call.Note = a.Code
 	if a.ID != "" {
 		p.call.ID = a.ID
 	}
@@ -146,7 +143,7 @@ func (p *Pending) End(a Answer) {
 	p.recorder.calls = append(p.recorder.calls, p.call)
 }
 
-// Span is when a call was under way, from the start of the history on.
+// Span is the interval during which a call was in progress, relative to the start of the recorder.
 type Span struct {
 	Begin time.Duration `json:"begin"`
 	End   time.Duration `json:"end"`

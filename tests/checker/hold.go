@@ -8,45 +8,62 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// The effect of each key's calls on the units of a SKU.
+// This file derives from the calls of each key how many units of a SKU were taken at each time.
 
-// hold is a reservation's use of units. It certainly uses them from held until ending, and
-// possibly from begun until over.
+// unitHold describes when a reservation took units of a SKU. The units are certainly taken from latestStart until
+// earliestEnd. They may be taken from earliestStart until latestEnd.
 type hold struct {
-	key          string
-	sku          string
-	units        int
-	begun, held  time.Duration // held: forever if it is unknown whether it was made
-	ending, over time.Duration // start of its end or its expiry, and when the end was certain; forever if it did not end
-	byItself     bool          // it expired, so that it may have ended at any time since
-	returns      []change      // of its units, after it was sold; then it has no other end
-	shipped      change        // when all that were left of them were shipped
+	key   string
+	sku   string
+	units int
+
+	begun time.Duration
+	held  time.Duration // It is forever if the reservation may not exist.
+	// earliestEnd is the start of the first cancel attempt or the expiry time. It is forever if there is neither.
+	ending time.Duration
+	over   time.Duration // It is forever if no response shows that the reservation ended.
+
+	byItself bool     // The expiry time has passed, so the units may have been released at any time since.
+	returns  []change // The returns after the sale. A sold reservation releases units in no other way.
+	shipped  change   // When the remaining units were shipped.
 }
 
-// change is a number of units added to a SKU, negative if removed. It may have happened
-// from begun on, and certainly had by done; forever if that is unknown.
+// unitChange is a number of units that were added, or a negative number of units that were removed. It took effect
+// between earliest and latest. If it may not have taken effect at all, latest is forever.
 type change struct {
 	units       int
 	begun, done time.Duration
 }
 
-// refusal is a refusal for lack of units.
+// stockRejection is a call that was rejected for insufficient stock.
 type refusal struct {
 	call Call
-	from time.Duration // start of the period in which it must be justified
+	// The start of the period in which too few units must have been available at some time.
+	from time.Duration
 }
 
-// holdOf combines the calls of a key. An attempt that was repeated until it was answered
-// took effect once, between the first attempt and the answer. end is the end of the
-// history. made is false if the key certainly has no reservation.
+// holdFromCalls combines the calls of a key into a hold. A request that was retried until it got a response took
+// effect once, between the first attempt and the response. end is the end of the history. mayExist is false if the
+// calls imply that the key has no reservation.
 func holdOf(key string, calls []Call, slack, end time.Duration) (h hold, made bool) {
-	h = hold{key: key, held: forever, ending: forever, over: forever, begun: forever, shipped: change{begun: forever, done: forever}}
-	sold, expires, last := time.Duration(forever), time.Duration(forever), time.Duration(0)
+	h = hold{
+		key:     key,
+		begun:   forever,
+		held:    forever,
+		ending:  forever,
+		over:    forever,
+		shipped: change{begun: forever, done: forever},
+	}
+	sold := time.Duration(forever)
+	expires := time.Duration(forever)
+	var last time.Duration
 	refused := lastRefusal(calls)
 	for _, c := range calls {
 		switch {
 		case c.Kind == Reserve:
-			h.sku, h.units, h.begun = c.SKU, c.Units, min(h.begun, c.Begin)
+			h.sku = c.SKU
+			h.units = c.Units
+			h.begun = min(h.begun, c.Begin)
 			made = made || c.open() && c.Begin >= refused || c.Outcome == Held
 			if c.Outcome == Held {
 				h.held = min(h.held, c.End)
@@ -60,8 +77,8 @@ func holdOf(key string, calls []Call, slack, end time.Duration) (h hold, made bo
 		case Sold, Returned:
 			sold = min(sold, c.End)
 		}
-		// An extension is refused once a hold has ended. So the hold lived until every
-		// expiry in an answer, or was sold or canceled before: the last one counts.
+		// Stockade does not extend a reservation that has ended. The reservation therefore lasted until the latest
+		// expiry time in any response, unless it was confirmed or canceled earlier.
 		last = max(last, c.Expires)
 	}
 	if last > 0 {
@@ -74,7 +91,7 @@ func holdOf(key string, calls []Call, slack, end time.Duration) (h hold, made bo
 		if shipped := changesOf(calls, Ship); len(shipped) > 0 {
 			h.shipped = shipped[0]
 		}
-		if sold >= expires { // its units may have been taken again
+		if sold >= expires { // The reservation may have expired and been confirmed late.
 			h.held, h.byItself = sold, true
 		}
 	case expires <= end:
@@ -83,10 +100,11 @@ func holdOf(key string, calls []Call, slack, end time.Duration) (h hold, made bo
 	return h, made
 }
 
-// lastRefusal is when the last refused attempt began; -1 if there was none. A client that
-// retries accepts the first refusal. Earlier attempts with unknown outcome had not made a
-// reservation by then. One that arrived later may have, which only the end of the history
-// shows.
+// lastRejectionStart returns when the last reserve attempt that was rejected for insufficient stock began. It
+// returns -1 if there was none.
+//
+// A client stops retrying at the first rejection, which shows that its earlier attempts had not created a
+// reservation by then. A delayed attempt may still create one afterward, which only the final state reveals.
 func lastRefusal(calls []Call) time.Duration {
 	last := time.Duration(-1)
 	for _, c := range calls {
@@ -97,19 +115,19 @@ func lastRefusal(calls []Call) time.Duration {
 	return last
 }
 
-// step is a change of the number of units held.
+// levelStep is a change in the number of taken units at a point in time.
 type step struct {
 	at     time.Duration
 	change int
 }
 
-// level is the number of units held from a time on.
+// takenLevel is the number of units that are taken from a point in time until the next level.
 type level struct {
 	at    time.Duration
 	units int
 }
 
-// levels adds up steps. Units that come and go at the same time overlap.
+// accumulateSteps sorts the steps and returns their running totals. At equal times, it applies increases first.
 func levels(steps []step) []level {
 	slices.SortFunc(steps, func(a, b step) int {
 		return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(b.change, a.change))
@@ -121,8 +139,8 @@ func levels(steps []step) []level {
 	return all
 }
 
-// certain is how many units are certainly held over time, minus those added to the SKU by
-// changes and plus those removed.
+// minTakenLevels returns a lower bound on the taken units over time. Stock changes are included with the opposite
+// sign, so that each level can be compared with the initial stock.
 func certain(holds []hold, changes []change) []level {
 	var steps []step
 	for _, h := range holds {
@@ -147,7 +165,8 @@ func certain(holds []hold, changes []change) []level {
 	return levels(steps)
 }
 
-// possible is how many units are possibly held over time, corrected in the same way.
+// maxTakenLevels returns an upper bound on the taken units over time. It includes stock changes as minTakenLevels
+// does.
 func possible(holds []hold, changes []change) []level {
 	var steps []step
 	for _, h := range holds {
@@ -171,11 +190,11 @@ func possible(holds []hold, changes []change) []level {
 	return levels(steps)
 }
 
-// most is the highest level between two times.
+// peakLevel returns the highest level between two times.
 func most(levels []level, from, to time.Duration) (units int) {
 	at, _ := slices.BinarySearchFunc(levels, from, func(l level, t time.Duration) int { return cmp.Compare(l.at, t) })
 	if at > 0 {
-		at-- // the level at the start
+		at-- // This level is in effect at the start of the period.
 	}
 	units = levels[at].units
 	for ; at < len(levels) && levels[at].at <= to; at++ {
@@ -184,8 +203,8 @@ func most(levels []level, from, to time.Duration) (units int) {
 	return units
 }
 
-// skuModel models the units left of one SKU. A refusal leaves them unchanged, and requires
-// them to be too few.
+// skuModel returns a model whose state is the number of available units of one SKU. A rejection leaves the state
+// unchanged, and is valid only if too few units are available.
 func skuModel(stock int) porcupine.Model {
 	m := porcupine.NondeterministicModel{
 		Init: func() []any { return []any{stock} },
@@ -207,15 +226,16 @@ func skuModel(stock int) porcupine.Model {
 	return m.ToModel()
 }
 
-// skuChange is a change of the units left of a SKU, or its refusal.
+// skuOperation is an input of skuModel. It is either a change in the available units or a rejected request for
+// units.
 type skuChange struct {
 	units   int
 	refused bool
-	open    bool // it is unknown whether it was made
+	open    bool // The change may or may not have taken effect.
 }
 
-// skuOperations converts holds, stock changes and refusals to operations. ok is false if a
-// hold expired: it may have ended at any time since, and the search would take too long.
+// skuOperations converts holds, stock changes and rejections to porcupine operations. ok is false if a hold has
+// expired, because such a hold may have ended at any later time, which makes the search too slow.
 func skuOperations(holds []hold, changes []change, refusals []refusal) (all []porcupine.Operation, ok bool) {
 	add := func(from, to time.Duration, c skuChange) {
 		c.open = to == forever

@@ -9,37 +9,40 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// A model of one reservation's answers, for porcupine.
+// This file defines the porcupine model of one reservation.
 
-// forever is the end of a call without an answer, which may take effect at any time.
+// forever is the end time of a call with an unknown outcome, which may take effect at any later time.
 const forever = math.MaxInt64
 
-// reservation is the state of one key.
+// reservationState is the model's state for one idempotency key.
 type reservation struct {
-	status  Outcome       // NotDone: there is no reservation
-	id      string        // empty if the answer to the call that made it was lost
-	units   int           // its units; of a confirmed one without those returned
-	first   time.Duration // expiry in the first answer, which repetitions get too; 0: unknown
-	expires time.Duration // earliest expiry; 0: unknown
-	vague   bool          // it may live longer, because the answer to an extension was lost
-	changed bool          // its cart was changed
-	ops     []answered    // changes and returns done
-	away    int           // how many units were shipped, also if they came back
+	status Outcome // NotExecuted means that the reservation does not exist.
+	id     string  // It is empty until a response reveals the ID.
+	units  int     // The units in the reservation, without returned units.
+	// The expiry time in the original response, which replays repeat. It is 0 if unknown.
+	first   time.Duration
+	expires time.Duration // The earliest possible expiry time. It is 0 if unknown.
+	// An extension may have set a later expiry time that no response has shown yet.
+	vague   bool
+	changed bool
+	ops     []answered // The changes and returns that have taken effect.
+	away    int        // The shipped units, including those that were returned later.
 }
 
-// answered is the answer for repetitions of a change or a return.
+// storedResult is the result of a change or return, which a retry with the same key must get too.
 type answered struct {
 	op  string
 	has int
 }
 
 func (r *reservation) equal(other *reservation) bool {
-	return r.status == other.status && r.id == other.id && r.units == other.units && r.first == other.first &&
-		r.expires == other.expires && r.vague == other.vague && r.changed == other.changed && r.away == other.away && slices.Equal(r.ops, other.ops)
+	return r.status == other.status && r.id == other.id && r.units == other.units &&
+		r.first == other.first && r.expires == other.expires && r.vague == other.vague &&
+		r.changed == other.changed && r.away == other.away && slices.Equal(r.ops, other.ops)
 }
 
-// keyModel models how the calls of one key change its reservation. A hold may live longer
-// than promised, and shorter only by the rules' Slack.
+// keyModel returns a model of how the calls of one key change its reservation. A reservation may expire any time
+// after its expiry time, but at most MaxClockAhead before it.
 func keyModel(rules *Rules) porcupine.Model {
 	m := porcupine.NondeterministicModel{
 		Init: func() []any { return []any{reservation{status: NotDone}} },
@@ -66,8 +69,8 @@ func keyModel(rules *Rules) porcupine.Model {
 	return m.ToModel()
 }
 
-// expired returns the states that a hold may have reached by itself before a call was
-// answered.
+// afterExpiry returns the expired state if the reservation may have expired before the call ended. Otherwise, it
+// returns nil.
 func (r reservation) expired(c *Call, slack time.Duration) []reservation {
 	if r.status != Held || r.expires == 0 || !c.open() && c.End+slack < r.expires {
 		return nil
@@ -76,8 +79,8 @@ func (r reservation) expired(c *Call, slack time.Duration) []reservation {
 	return []reservation{r}
 }
 
-// after returns the possible states after a call with its outcome; none if the call can't
-// have had that outcome.
+// afterCall returns the possible states after a call. It returns nil if the call cannot have had its recorded
+// outcome in this state.
 func (r reservation) after(c *Call, rules *Rules) (may []reservation) {
 	switch {
 	case c.open():
@@ -93,23 +96,24 @@ func (r reservation) after(c *Call, rules *Rules) (may []reservation) {
 	case c.Kind == Change:
 		return r.afterChange(c, rules.Slack)
 	case c.Kind == Ship && r.status == Sold && r.away == 0 && r.units > 0:
-		r.away = r.units // an answer is no repetition before it was done
+		r.away = r.units // A successful response proves that the shipment took effect.
 	}
 	for _, n := range r.done(c, rules) {
 		if n.shows(c, rules.Slack) {
 			may = append(may, n)
 		}
 	}
-	// A call without effect is a read, a repetition or a refusal. Only a read may find a
-	// hold and leave it unchanged.
+	// A read, a retry or a rejection leaves the state unchanged. Of these, only a read may report the outcome
+	// Reserved.
 	if (c.Kind == Read || c.Outcome != Held) && r.shows(c, rules.Slack) {
 		may = append(may, r)
 	}
 	return may
 }
 
-// afterReserve handles the answer to a reservation. A repetition gets the first answer, whatever has happened since, but
-// its units may be without those returned. After a change it shows the cart as it is now.
+// afterReserve returns the possible states after the response to a reserve request. A retry gets the original
+// response whatever has happened since, with two exceptions. Its quantity may exclude returned units. After a cart
+// change, it shows the current cart.
 func (r reservation) afterReserve(c *Call) []reservation {
 	now := c.Has == 0 || c.Has == r.units
 	switch {
@@ -133,7 +137,8 @@ func (r reservation) afterReserve(c *Call) []reservation {
 	return []reservation{r}
 }
 
-// notSold handles the refusal of a shipment or a return.
+// afterRejectedShipOrReturn returns the unchanged state if it justifies the rejection of a shipment or return.
+// Otherwise, it returns nil.
 func (r reservation) notSold(c *Call, rules *Rules) []reservation {
 	if c.Outcome == NotSold && r.status != Sold || (c.Outcome == Canceled || c.Outcome == Expired) && r.shows(c, rules.Slack) {
 		return []reservation{r}
@@ -141,8 +146,8 @@ func (r reservation) notSold(c *Call, rules *Rules) []reservation {
 	return nil
 }
 
-// afterReturn handles the answer to a return that was done. A repetition gets the first answer, and
-// returns nothing.
+// afterReturn returns the possible states after a successful return. A retry gets the original response, and does
+// not return the units again.
 func (r reservation) afterReturn(c *Call, rules *Rules) []reservation {
 	for _, g := range r.ops {
 		if g.op == c.Op {
@@ -163,8 +168,8 @@ func (r reservation) afterReturn(c *Call, rules *Rules) []reservation {
 	return may
 }
 
-// named reports whether a call concerns this reservation. It may be the first one to name its
-// ID.
+// matchID reports whether a call's reservation ID is consistent with this state. If the state has no ID yet, it
+// adopts the call's ID.
 func (r *reservation) named(c *Call) bool {
 	if r.id == "" {
 		r.id = c.ID
@@ -172,20 +177,21 @@ func (r *reservation) named(c *Call) bool {
 	return r.id == c.ID || c.ID == ""
 }
 
-// shows reports whether an answer shows the current state of this reservation.
+// matchResponse reports whether a call's response is consistent with this state. It may adopt the ID and the expiry
+// time from the response.
 func (r *reservation) shows(c *Call, slack time.Duration) bool {
 	want, has := c.Outcome, (c.Has == 0 || c.Has == r.units) && (c.Away == 0 || c.Away == r.away)
 	switch want {
 	case Returned:
 		want, has = Sold, r.units == 0
 	case Short:
-		want = Expired // a late confirmation that found too few units
+		want = Expired // A late confirmation found too few units.
 	}
 	return r.status == want && has && r.named(c) && r.ends(c, slack)
 }
 
-// ends reports whether an answer shows the expiry of this hold. It may be the first one to
-// name it.
+// matchExpiry reports whether a response's expiry time is consistent with this state. If the state's expiry time is
+// not known exactly, it adopts the time from the response.
 func (r *reservation) ends(c *Call, slack time.Duration) bool {
 	switch {
 	case c.Expires == 0, c.Expires == r.expires && !r.vague:
@@ -197,24 +203,31 @@ func (r *reservation) ends(c *Call, slack time.Duration) bool {
 	return false
 }
 
-// done returns the states after the call was done; none if it would change nothing.
+// applyCall returns the state after the call has taken effect. It returns nil if the call has no effect in this
+// state.
 func (r reservation) done(c *Call, rules *Rules) []reservation {
 	switch {
 	case c.Kind == Reserve && r.status == NotDone:
-		r.status, r.id, r.units, r.first, r.expires = Held, c.ID, c.Units, c.Expires, c.Expires
+		r.status = Held
+		r.id = c.ID
+		r.units = c.Units
+		r.first = c.Expires
+		r.expires = c.Expires
 	case c.Kind == Confirm && (r.status == Held || r.status == Expired && rules.Retake):
 		r.status = Sold
-	case c.Kind == Cancel && (r.status == Held || r.status == Expired): // until format 5 it stays expired
+	// Before format 5, an expired reservation stays expired.
+	case c.Kind == Cancel && (r.status == Held || r.status == Expired):
 		r.status = Canceled
 	case c.Kind == Extend && r.status == Held && r.mayEnd(c, rules):
-		r.vague = true // until an answer shows the expiry, usually this one
+		r.vague = true // matchExpiry clears this when a response shows the new time.
 	case c.Kind == Ship && r.status == Sold && r.away == 0 && r.units > 0:
 		r.away = r.units
 	case c.Kind == Return && r.status == Sold && c.Units <= r.units && !r.did(c):
 		r.units -= c.Units
 		r.ops = append(slices.Clip(r.ops), answered{c.Op, r.units})
 	case c.Kind == Change && r.status == Held && r.units+c.Units > 0 && !r.did(c):
-		r.units, r.changed = r.units+c.Units, true
+		r.units += c.Units
+		r.changed = true
 		r.ops = append(slices.Clip(r.ops), answered{c.Op, r.units})
 	default:
 		return nil
@@ -222,8 +235,9 @@ func (r reservation) done(c *Call, rules *Rules) []reservation {
 	return []reservation{r}
 }
 
-// mayEnd reports whether an extension may return this expiry: not earlier than before, and
-// not later than requested, unless the old one was.
+// isValidExtension reports whether an extension may report the call's expiry time. The time must not be earlier
+// than the previous expiry time. It must not be later than requested, unless the previous expiry time was later
+// too.
 func (r *reservation) mayEnd(c *Call, rules *Rules) bool {
 	if c.Expires == 0 || r.expires == 0 {
 		return true
@@ -235,7 +249,7 @@ func (r *reservation) did(c *Call) bool {
 	return slices.ContainsFunc(r.ops, func(g answered) bool { return g.op == c.Op })
 }
 
-// operations converts calls for porcupine.
+// toOperations converts calls to porcupine operations.
 func operations(calls []Call) []porcupine.Operation {
 	all := make([]porcupine.Operation, len(calls))
 	for i, c := range calls {
@@ -247,7 +261,8 @@ func operations(calls []Call) []porcupine.Operation {
 	return all
 }
 
-// byKey groups calls by key. Keys are in the order of their first calls.
+// groupByKey groups calls by idempotency key, and sorts each group by start time. It returns the keys in the order
+// of their first calls.
 func byKey(calls []Call) (keys []string, of map[string][]Call) {
 	of = make(map[string][]Call)
 	for _, c := range calls {

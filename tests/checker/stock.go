@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// Changes of the stock, and returns of sold units, derived from the attempts to make them.
+// This file derives changes in units from the attempts that requested them.
 
-// changesOf returns the changes of some kinds that may have been made. All attempts with
-// one key make one change, by the first that was done. A refusal proves nothing: an earlier
-// attempt with unknown outcome may take effect later.
+// possibleChanges returns the changes that calls of the given kinds may have made. All attempts with the same key
+// make one change, which has taken effect by the first successful response. Rejections are ignored, because an
+// earlier attempt with an unknown outcome may still take effect after a rejection.
 func changesOf(calls []Call, kinds ...Kind) (all []change) {
 	type name struct {
 		kind    Kind
@@ -42,7 +42,8 @@ func changesOf(calls []Call, kinds ...Kind) (all []change) {
 	return all
 }
 
-// stockChanges separates the calls that change the stock, and returns their changes by SKU.
+// splitStockChanges separates the calls that change the stock from the other calls, and returns their changes by
+// SKU.
 func stockChanges(calls []Call) (others []Call, of map[string][]change) {
 	bySKU := map[string][]Call{}
 	for _, c := range calls {
@@ -59,7 +60,8 @@ func stockChanges(calls []Call) (others []Call, of map[string][]change) {
 	return others, of
 }
 
-// stockAt is the least and the most that there may be of a SKU at a time.
+// stockBoundsAt returns the lowest and the highest possible stock at a time, given the initial stock and its
+// changes.
 func stockAt(stock int, changes []change, at time.Duration) (least, most int) {
 	least, most = stock, stock
 	for _, c := range changes {

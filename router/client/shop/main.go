@@ -73,7 +73,8 @@ func (s *shop) advance(ctx context.Context, buyerID string, o *order) {
 	var err error
 	onRejection := "rejected"
 	if o.Status == "ordering" {
-		if r, err = s.stockade.Reserve(ctx, o.Key, api.ReserveRequest{Lines: o.Lines, BuyerID: buyerID, TTLSeconds: 1800}); err == nil {
+		request := api.ReserveRequest{Lines: o.Lines, BuyerID: buyerID, TTLSeconds: 1800}
+		if r, err = s.stockade.Reserve(ctx, o.Key, request); err == nil {
 			o.ID, o.Status = r.ID, "reserved"
 		}
 	}
