@@ -17,7 +17,7 @@ import (
 
 // readRepositoryFiles returns the content of every file except Git data, build output and dependencies, by its path
 // from the root.
-func textFiles(t *testing.T) map[string]string {
+func readRepositoryFiles(t *testing.T) map[string]string {
 	t.Helper()
 	files := make(map[string]string)
 	err := filepath.WalkDir(".", func(name string, entry fs.DirEntry, err error) error {
@@ -46,15 +46,15 @@ func textFiles(t *testing.T) map[string]string {
 
 // forbiddenReferences lists directories that are specific to one machine or are outside the checkout, and module
 // mirrors. The strings are concatenated so that this file does not contain them.
-var foreignPlaces = []string{"../" + "shared", "/wo" + "rk/", "/ro" + "ot/", "/ho" + "me/", "/Us" + "ers/", ".lib" + "rary", "proxy.golang" + ".org", "sum.golang" + ".org"}
+var forbiddenReferences = []string{"../" + "shared", "/wo" + "rk/", "/ro" + "ot/", "/ho" + "me/", "/Us" + "ers/", ".lib" + "rary", "proxy.golang" + ".org", "sum.golang" + ".org"}
 
 // TestRepositoryStandsAlone finds references to paths and hosts outside the repository.
 func TestRepositoryStandsAlone(t *testing.T) {
-	for name, text := range textFiles(t) {
+	for name, text := range readRepositoryFiles(t) {
 		text = strings.ReplaceAll(text, "/proc/1/ro"+"ot/", "") // the files of another container
-		for _, place := range foreignPlaces {
-			if before, _, found := strings.Cut(text, place); found {
-				t.Errorf("%s:%d: %q refers to something outside the repository", name, 1+strings.Count(before, "\n"), place)
+		for _, reference := range forbiddenReferences {
+			if before, _, found := strings.Cut(text, reference); found {
+				t.Errorf("%s:%d: %q refers to something outside the repository", name, 1+strings.Count(before, "\n"), reference)
 			}
 		}
 	}
@@ -69,7 +69,7 @@ var (
 func renderedPages(t *testing.T) map[string]string {
 	t.Helper()
 	pages := make(map[string]string)
-	for name, text := range textFiles(t) {
+	for name, text := range readRepositoryFiles(t) {
 		if !strings.HasSuffix(name, ".md") {
 			continue
 		}
@@ -110,7 +110,7 @@ func hasSection(html, anchor string) bool {
 
 // TestManualContents finds pages that the manual's table of contents does not list.
 func TestManualContents(t *testing.T) {
-	files := textFiles(t)
+	files := readRepositoryFiles(t)
 	for name := range files {
 		page := strings.TrimPrefix(name, "docs/")
 		inManual := path.Dir(name) == "docs" || path.Dir(name) == "docs/operations"
@@ -122,8 +122,8 @@ func TestManualContents(t *testing.T) {
 
 // TestTestsDoNotSleep finds tests that sleep in real time. Sleeping is allowed in virtual time, where it is instant
 // and exact.
-func TestNobodySleeps(t *testing.T) {
-	for name, text := range textFiles(t) {
+func TestTestsDoNotSleep(t *testing.T) {
+	for name, text := range readRepositoryFiles(t) {
 		if !strings.HasSuffix(name, "_test.go") || name == "tidy_test.go" {
 			continue
 		}

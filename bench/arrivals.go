@@ -9,7 +9,7 @@ import (
 
 // arrival is the scheduled time of one request.
 type arrival struct {
-	n int64 // The sequence number of the request in the run.
+	sequence int64 // The sequence number of the request in the run.
 	// The time since the start of the run. In a closed loop, a request is due when a worker asks for it.
 	due time.Duration
 }
@@ -22,42 +22,42 @@ type schedule interface {
 
 // closedLoop makes a request due as soon as a connection is free.
 type closedLoop struct {
-	mu   sync.Mutex
-	n    int64
-	ends time.Duration
+	mu       sync.Mutex
+	issued   int64
+	duration time.Duration
 }
 
 func (s *closedLoop) next(now time.Duration) (arrival, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now >= s.ends {
+	if now >= s.duration {
 		return arrival{}, false
 	}
-	s.n++
-	return arrival{s.n - 1, now}, true
+	s.issued++
+	return arrival{s.issued - 1, now}, true
 }
 
 // openLoop makes requests due at times that do not depend on the responses. To vary the rate during a run, it
 // generates the arrival times of a process with rate 1, and maps them through the inverse of the rate's integral.
 type openLoop struct {
-	mu   sync.Mutex
-	n    int64
-	work float64 // The expected number of requests up to the last arrival.
-	gap  func() float64
-	when func(work float64) time.Duration
-	ends time.Duration
+	mu                 sync.Mutex
+	issued             int64
+	cumulativeRequests float64 // The expected number of requests up to the last arrival.
+	nextGap            func() float64
+	timeOf             func(work float64) time.Duration
+	duration           time.Duration
 }
 
 // newOpenLoop returns an open-loop schedule of rate requests per second. If p is not nil, it scales the rate over
 // time.
-func newOpenLoop(r *rand.Rand, a Arrivals, rate float64, ends time.Duration, p profile) *openLoop {
-	s := &openLoop{ends: ends, gap: func() float64 { return 1 }}
+func newOpenLoop(r *rand.Rand, a Arrivals, rate float64, end time.Duration, p rateProfile) *openLoop {
+	s := &openLoop{duration: end, nextGap: func() float64 { return 1 }}
 	if a == Poisson {
-		s.gap = r.ExpFloat64
+		s.nextGap = r.ExpFloat64
 	}
-	s.when = func(work float64) time.Duration { return time.Duration(work / rate * float64(time.Second)) }
+	s.timeOf = func(requests float64) time.Duration { return time.Duration(requests / rate * float64(time.Second)) }
 	if p != nil {
-		s.when = newIntegral(rate, ends, p).when
+		s.timeOf = newRateIntegral(rate, end, p).timeOf
 	}
 	return s
 }
@@ -65,51 +65,51 @@ func newOpenLoop(r *rand.Rand, a Arrivals, rate float64, ends time.Duration, p p
 func (s *openLoop) next(time.Duration) (arrival, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.work += s.gap()
-	due := s.when(s.work)
-	if due >= s.ends {
+	s.cumulativeRequests += s.nextGap()
+	due := s.timeOf(s.cumulativeRequests)
+	if due >= s.duration {
 		return arrival{}, false
 	}
-	s.n++
-	return arrival{s.n - 1, due}, true
+	s.issued++
+	return arrival{s.issued - 1, due}, true
 }
 
 // integralSteps is the number of time steps over which a varying rate is integrated.
 const integralSteps = 10_000
 
 // rateIntegral gives the cumulative number of requests up to each time, as a piecewise linear function.
-type integral struct {
-	step time.Duration
-	sums []float64 // The cumulative number of requests at the start of each step.
-	at   int       // The last step used. Arrivals only move forward in time.
+type rateIntegral struct {
+	step        time.Duration
+	cumulative  []float64 // The cumulative number of requests at the start of each step.
+	currentStep int       // The last step used. Arrivals only move forward in time.
 }
 
-func newIntegral(rate float64, ends time.Duration, p profile) *integral {
-	i := &integral{step: ends / integralSteps, sums: make([]float64, integralSteps+1)}
+func newRateIntegral(rate float64, end time.Duration, p rateProfile) *rateIntegral {
+	i := &rateIntegral{step: end / integralSteps, cumulative: make([]float64, integralSteps+1)}
 	for n := range integralSteps {
 		middle := time.Duration(n)*i.step + i.step/2
-		i.sums[n+1] = i.sums[n] + rate*p(middle, ends)*i.step.Seconds()
+		i.cumulative[n+1] = i.cumulative[n] + rate*p(middle, end)*i.step.Seconds()
 	}
 	return i
 }
 
 // timeOf returns the time at which the cumulative number of requests reaches the given value. It returns the
 // maximum duration if that does not happen during the run.
-func (i *integral) when(work float64) time.Duration {
-	for i.at < integralSteps && i.sums[i.at+1] < work {
-		i.at++
+func (i *rateIntegral) timeOf(requests float64) time.Duration {
+	for i.currentStep < integralSteps && i.cumulative[i.currentStep+1] < requests {
+		i.currentStep++
 	}
-	if i.at == integralSteps {
+	if i.currentStep == integralSteps {
 		return math.MaxInt64
 	}
-	part := (work - i.sums[i.at]) / (i.sums[i.at+1] - i.sums[i.at])
-	return time.Duration((float64(i.at) + part) * float64(i.step))
+	part := (requests - i.cumulative[i.currentStep]) / (i.cumulative[i.currentStep+1] - i.cumulative[i.currentStep])
+	return time.Duration((float64(i.currentStep) + part) * float64(i.step))
 }
 
 // expectedRequests returns the number of requests that an open loop is expected to send in a run.
-func expected(rate float64, ends time.Duration, p profile) float64 {
+func expectedRequests(rate float64, end time.Duration, p rateProfile) float64 {
 	if p == nil {
-		return rate * ends.Seconds()
+		return rate * end.Seconds()
 	}
-	return newIntegral(rate, ends, p).sums[integralSteps]
+	return newRateIntegral(rate, end, p).cumulative[integralSteps]
 }

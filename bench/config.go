@@ -90,7 +90,7 @@ func Default() Config {
 
 // Validate checks the configuration.
 func (c *Config) Validate() error {
-	w, err := find(c.Workload)
+	w, err := findWorkload(c.Workload)
 	switch {
 	case err != nil:
 		return err
@@ -122,7 +122,7 @@ func (c *Config) Validate() error {
 }
 
 // urlScheme returns "http://" or "https://". The data ports use the same scheme as the admin port.
-func (c *Config) scheme() string {
+func (c *Config) urlScheme() string {
 	scheme, _, _ := strings.Cut(c.Ops, "//")
 	return scheme + "//"
 }
@@ -133,12 +133,12 @@ func (c *Config) validateSizes(w *Workload) error {
 		return errors.New("--repeat requires idempotency keys: use --repeat 0 with --keyed=false")
 	case c.Batch < 0 || c.Batch > MaxBatch:
 		return fmt.Errorf("--batch must be from 1 to %d, got %d", MaxBatch, c.Batch)
-	case c.Batch > 1 && w.followed:
+	case c.Batch > 1 && w.hasFollowUps:
 		return fmt.Errorf("--batch cannot be used with the %s workload, which confirms and cancels individual reservations", w.Name)
 	case c.Batch > 1 && c.Client:
 		return errors.New("--batch cannot be used with --client, because the Go client batches requests automatically")
-	case c.Cart < 0 || c.Cart > maxCart || c.Cart > 0 && w.cart == 0:
-		return fmt.Errorf("--cart must be from 1 to %d, and applies only to the carts and catalogue workloads", maxCart)
+	case c.Cart < 0 || c.Cart > maxCartLines || c.Cart > 0 && w.defaultCartSize == 0:
+		return fmt.Errorf("--cart must be from 1 to %d, and applies only to the carts and catalogue workloads", maxCartLines)
 	case c.Stock < 0 || c.Stock > maxUnits:
 		return fmt.Errorf("--stock must be from 1 to %d", maxUnits)
 	case c.SKUs < 0 || c.SKUs > maxSKUs:

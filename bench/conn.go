@@ -16,34 +16,34 @@ import (
 // conn is one connection of the driver, to one node at a time. Only one goroutine uses it. It uses fasthttp, which
 // needs less CPU time than net/http, because the driver may share its cores with the measured cluster.
 type conn struct {
-	clients []*fasthttp.HostClient // One client per node, each with one connection.
-	at      int                    // The index of the current node in clients.
-	token   string                 // The API token, which may be empty.
-	wait    []byte                 // The value of the last request's timeout header.
-	body    []byte
-	items   []Outcome // The outcomes in the last response.
+	clients       []*fasthttp.HostClient // One client per node, each with one connection.
+	current       int                    // The index of the current node in clients.
+	token         string                 // The API token, which may be empty.
+	timeoutHeader []byte                 // The value of the last request's timeout header.
+	body          []byte
+	outcomes      []Outcome // The outcomes in the last response.
 
-	preferred int // The first clients belong to preferred nodes, and the rest to fallback nodes.
-	failures  int // The number of consecutive requests without a response.
+	preferredCount int // The first clients belong to preferred nodes, and the rest to fallback nodes.
+	failures       int // The number of consecutive requests without a response.
 }
 
 const (
 	// responseGracePeriod is how long the driver keeps waiting for a response after the server's deadline.
-	answerSlack = 500 * time.Millisecond
+	responseGracePeriod = 500 * time.Millisecond
 	// maxResponseBytes is large enough for the response to a full batch.
-	maxAnswer = 4 << 20
+	maxResponseBytes = 4 << 20
 )
 
 func newConn(cfg *Config, worker int) *conn {
-	c := &conn{at: worker % len(cfg.Nodes), token: cfg.Token, preferred: len(cfg.Nodes)}
+	c := &conn{current: worker % len(cfg.Nodes), token: cfg.Token, preferredCount: len(cfg.Nodes)}
 	for _, addr := range slices.Concat(cfg.Nodes, cfg.fallback) {
 		c.clients = append(c.clients, &fasthttp.HostClient{
 			Addr:                     addr,
-			IsTLS:                    cfg.scheme() == "https://",
+			IsTLS:                    cfg.urlScheme() == "https://",
 			TLSConfig:                cfg.TLS,
 			DialDualStack:            true,
 			MaxConns:                 1,
-			MaxResponseBodySize:      maxAnswer,
+			MaxResponseBodySize:      maxResponseBytes,
 			NoDefaultUserAgentHeader: true,
 			// The driver must see every attempt.
 			MaxIdemponentCallAttempts: 1,
@@ -58,10 +58,10 @@ func newConn(cfg *Config, worker int) *conn {
 func (c *conn) failOver() {
 	c.failures++
 	position := c.failures % len(c.clients)
-	if position < c.preferred {
-		c.at = (c.at + 1) % c.preferred
+	if position < c.preferredCount {
+		c.current = (c.current + 1) % c.preferredCount
 	} else {
-		c.at = position
+		c.current = position
 	}
 }
 
@@ -72,27 +72,27 @@ func (c *conn) close() {
 }
 
 // response is the parsed response to one request.
-type reply struct {
-	items    []Outcome // One per reservation. Valid until the next request.
+type response struct {
+	outcomes []Outcome // One per reservation. Valid until the next request.
 	id       string    // The reservation's ID, if the request was not a batch.
 	replayed bool
 }
 
 // uniformResponse returns a response in which all n items have the same outcome.
-func (c *conn) all(n int, o Outcome) reply {
-	c.items = c.items[:0]
+func (c *conn) uniformResponse(n int, o Outcome) response {
+	c.outcomes = c.outcomes[:0]
 	for range n {
-		c.items = append(c.items, o)
+		c.outcomes = append(c.outcomes, o)
 	}
-	return reply{items: c.items}
+	return response{outcomes: c.outcomes}
 }
 
 // post sends c.body with the given timeout, and returns the outcomes of the n reservations in the request.
-func (c *conn) post(path, key string, n int, left time.Duration) (r reply) {
+func (c *conn) post(path, key string, n int, timeout time.Duration) (r response) {
 	req, res := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)
 	defer fasthttp.ReleaseResponse(res)
-	client := c.clients[c.at]
+	client := c.clients[c.current]
 	req.Header.SetMethod(fasthttp.MethodPost)
 	req.SetRequestURI(path)
 	req.SetHost(client.Addr)
@@ -100,8 +100,8 @@ func (c *conn) post(path, key string, n int, left time.Duration) (r reply) {
 		req.URI().SetScheme("https")
 	}
 	req.Header.SetContentType("application/json")
-	c.wait = strconv.AppendInt(c.wait[:0], max(1, left.Milliseconds()), 10)
-	req.Header.SetBytesV("X-Timeout-Ms", c.wait)
+	c.timeoutHeader = strconv.AppendInt(c.timeoutHeader[:0], max(1, timeout.Milliseconds()), 10)
+	req.Header.SetBytesV("X-Timeout-Ms", c.timeoutHeader)
 	if key != "" {
 		req.Header.Set("Idempotency-Key", key)
 	}
@@ -109,17 +109,17 @@ func (c *conn) post(path, key string, n int, left time.Duration) (r reply) {
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	req.SetBodyRaw(c.body)
-	if err := client.DoTimeout(req, res, left+answerSlack); err != nil {
+	if err := client.DoTimeout(req, res, timeout+responseGracePeriod); err != nil {
 		c.failOver()
-		return c.all(n, Unknown)
+		return c.uniformResponse(n, Unknown)
 	}
 	c.failures = 0
 	status := res.StatusCode()
 	if n > 1 && status == fasthttp.StatusOK {
-		return c.readItems(res.Body(), n)
+		return c.parseBatchOutcomes(res.Body(), n)
 	}
-	r = c.all(n, refine(outcomeOf(status), res.Body()))
-	if location := res.Header.Peek("Location"); r.items[0] == Accepted && len(location) > 0 {
+	r = c.uniformResponse(n, detectSoldOut(outcomeOfStatus(status), res.Body()))
+	if location := res.Header.Peek("Location"); r.outcomes[0] == Accepted && len(location) > 0 {
 		r.id = strings.TrimPrefix(string(location), pathReservations+"/")
 		r.replayed = string(res.Header.Peek("Idempotent-Replayed")) == "true"
 	}
@@ -129,18 +129,18 @@ func (c *conn) post(path, key string, n int, left time.Duration) (r reply) {
 const pathReservations = "/v1/reservations"
 
 // insufficientStockCode identifies the rejection that counts as sold out.
-var insufficient = []byte(`"code":"insufficient-stock"`)
+var insufficientStockCode = []byte(`"code":"insufficient-stock"`)
 
 // detectSoldOut returns SoldOut for a rejection because of insufficient stock. It returns any other outcome
 // unchanged.
-func refine(o Outcome, document []byte) Outcome {
-	if o == Rejected && bytes.Contains(document, insufficient) {
+func detectSoldOut(o Outcome, document []byte) Outcome {
+	if o == Rejected && bytes.Contains(document, insufficientStockCode) {
 		return SoldOut
 	}
 	return o
 }
 
-func outcomeOf(status int) Outcome {
+func outcomeOfStatus(status int) Outcome {
 	switch {
 	case status/100 == 2:
 		return Accepted
@@ -155,36 +155,36 @@ func outcomeOf(status int) Outcome {
 
 // batchItemPrefix starts each item in the response to a batch. It cannot occur inside an item, because a problem
 // starts with its type, and a reservation starts with its ID.
-var itemBegins = []byte(`{"status":`)
+var batchItemPrefix = []byte(`{"status":`)
 
 // parseBatchOutcomes extracts the outcomes from a batch response without decoding the JSON, because decoding would
 // cost the driver more than the batch costs the cluster. If the body does not have exactly n outcomes, all outcomes
 // are Unknown.
-func (c *conn) readItems(body []byte, n int) reply {
-	c.items = c.items[:0]
-	_, rest, more := bytes.Cut(body, itemBegins)
+func (c *conn) parseBatchOutcomes(body []byte, n int) response {
+	c.outcomes = c.outcomes[:0]
+	_, rest, more := bytes.Cut(body, batchItemPrefix)
 	for more {
 		var item []byte
-		item, rest, more = bytes.Cut(rest, itemBegins)
+		item, rest, more = bytes.Cut(rest, batchItemPrefix)
 		status, err := strconv.Atoi(string(item[:min(3, len(item))]))
 		if err != nil {
-			return c.all(n, Unknown)
+			return c.uniformResponse(n, Unknown)
 		}
-		c.items = append(c.items, refine(outcomeOf(status), item))
+		c.outcomes = append(c.outcomes, detectSoldOut(outcomeOfStatus(status), item))
 	}
-	if len(c.items) != n {
-		return c.all(n, Unknown)
+	if len(c.outcomes) != n {
+		return c.uniformResponse(n, Unknown)
 	}
-	return reply{items: c.items}
+	return response{outcomes: c.outcomes}
 }
 
 // encodeReserve sets c.body to a request for one reservation.
-func (c *conn) writeReserve(lines []api.Line, ttl time.Duration) {
+func (c *conn) encodeReserve(lines []api.Line, ttl time.Duration) {
 	c.body = appendReserve(c.body[:0], "", lines, ttl)
 }
 
 // encodeBatch sets c.body to a request for n reservations. It calls item for the key and the lines of each.
-func (c *conn) writeBatch(n int, item func(i int) (key string, lines []api.Line), ttl time.Duration) {
+func (c *conn) encodeBatch(n int, item func(i int) (key string, lines []api.Line), ttl time.Duration) {
 	c.body = append(c.body[:0], `{"reservations":[`...)
 	for i := range n {
 		if i > 0 {

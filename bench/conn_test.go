@@ -34,9 +34,9 @@ func TestConnTakesFastPath(t *testing.T) {
 	c := newConn(cfg, 0)
 	defer c.close()
 
-	c.writeReserve([]api.Line{{SKU: "x", Quantity: 1}}, time.Minute)
+	c.encodeReserve([]api.Line{{SKU: "x", Quantity: 1}}, time.Minute)
 	for range cap(remotes) {
-		if got := c.post(pathReservations, "key", 1, time.Minute).items[0]; got != Accepted {
+		if got := c.post(pathReservations, "key", 1, time.Minute).outcomes[0]; got != Accepted {
 			t.Fatalf("got the outcome %v, want %v", got, Accepted)
 		}
 	}

@@ -15,70 +15,70 @@ import (
 
 // driver generates the load for one phase of a run, which is either the warm-up or the measurement.
 type driver struct {
-	cfg      *Config
-	workload *Workload
-	prefix   string     // The prefix of the idempotency keys.
-	units    []api.Line // A line with one unit for each SKU.
-	batch    int
-	schedule schedule
-	rec      *recorder
-	books    *books
-	client   *client.Client // If it is nil, the workers send raw HTTP requests.
-	seed     uint64
+	cfg       *Config
+	workload  *Workload
+	keyPrefix string     // The prefix of the idempotency keys.
+	unitLines []api.Line // A line with one unit for each SKU.
+	batchSize int
+	schedule  schedule
+	recorder  *recorder
+	accounts  *stockAccounts
+	client    *client.Client // If it is nil, the workers send raw HTTP requests.
+	seed      uint64
 
-	began   time.Time
-	stopped atomic.Bool
-	later   chan followUp
-	pending sync.WaitGroup // Counts the follow-ups that have not completed.
+	startedAt        time.Time
+	stopped          atomic.Bool
+	dueFollowUps     chan followUp
+	pendingFollowUps sync.WaitGroup // Counts the follow-ups that have not completed.
 }
 
 // followUp is a scheduled confirm or cancel request for a reservation.
 type followUp struct {
-	id   string
-	fate Fate
-	skus []int
-	due  time.Time
+	id     string
+	action Fate
+	skus   []int
+	due    time.Time
 }
 
 // followUpQueueSize is the capacity of the queue of due follow-ups. Further follow-ups wait in their timers'
 // goroutines.
-const laterRoom = 1024
+const followUpQueueSize = 1024
 
 // run sends requests until the schedule or ctx ends, and then waits for all responses and follow-ups.
 func (d *driver) run(ctx context.Context) {
 	stop := context.AfterFunc(ctx, func() { d.stopped.Store(true) })
 	defer stop()
-	d.later = make(chan followUp, laterRoom)
+	d.dueFollowUps = make(chan followUp, followUpQueueSize)
 	var workers, followers sync.WaitGroup
 	for i := range d.cfg.Connections {
 		workers.Go(d.newWorker(i).run)
-		if d.workload.followed {
-			followers.Go(d.newWorker(i).follow)
+		if d.workload.hasFollowUps {
+			followers.Go(d.newWorker(i).runFollowUps)
 		}
 	}
 	workers.Wait()
-	d.pending.Wait()
-	close(d.later)
+	d.pendingFollowUps.Wait()
+	close(d.dueFollowUps)
 	followers.Wait()
 }
 
 // worker sends requests sequentially on its own connection.
 type worker struct {
 	*driver
-	no   int
-	rand *rand.Rand
-	menu menu
-	conn *conn
-	one  [][]int // The SKUs of each reservation in the current batch.
+	index     int
+	rand      *rand.Rand
+	catalog   catalog
+	conn      *conn
+	batchSKUs [][]int // The SKUs of each reservation in the current batch.
 }
 
-func (d *driver) newWorker(no int) *worker {
-	w := &worker{driver: d, no: no, rand: rand.New(rand.NewPCG(d.seed, uint64(no))), conn: newConn(d.cfg, no)}
-	w.menu = menu{n: len(d.units), cart: d.cfg.Cart, pick: zipf(w.rand, len(d.units))}
+func (d *driver) newWorker(index int) *worker {
+	w := &worker{driver: d, index: index, rand: rand.New(rand.NewPCG(d.seed, uint64(index))), conn: newConn(d.cfg, index)}
+	w.catalog = catalog{skuCount: len(d.unitLines), cartSize: d.cfg.Cart, pickZipf: newZipfPicker(w.rand, len(d.unitLines))}
 	return w
 }
 
-func unitsOf(skus []string) []api.Line {
+func oneUnitLines(skus []string) []api.Line {
 	units := make([]api.Line, len(skus))
 	for i, name := range skus {
 		units[i] = api.Line{SKU: name, Quantity: 1}
@@ -90,95 +90,95 @@ func unitsOf(skus []string) []api.Line {
 func (w *worker) run() {
 	defer w.conn.close()
 	for !w.stopped.Load() {
-		a, ok := w.schedule.next(time.Since(w.began))
-		if !ok || !w.await(a) {
+		a, ok := w.schedule.next(time.Since(w.startedAt))
+		if !ok || !w.waitUntilDue(a) {
 			return
 		}
-		w.rec.sent.Add(int64(w.batch))
-		switch waited := time.Since(w.began) - a.due; {
+		w.recorder.offered.Add(int64(w.batchSize))
+		switch waited := time.Since(w.startedAt) - a.due; {
 		case waited > w.cfg.Patience: // The simulated buyer has given up.
-			w.rec.record(w.no, reserving, GaveUp, waited, int64(w.batch))
-		case w.batch > 1:
-			w.many(a)
+			w.recorder.record(w.index, opReserve, GaveUp, waited, int64(w.batchSize))
+		case w.batchSize > 1:
+			w.sendBatch(a)
 		default:
-			w.single(a)
+			w.sendSingle(a)
 		}
 	}
 }
 
 // waitUntilDue waits until an arrival is due. It returns false if the run is stopped during the wait.
-func (w *worker) await(a arrival) bool {
-	early := a.due - time.Since(w.began)
+func (w *worker) waitUntilDue(a arrival) bool {
+	early := a.due - time.Since(w.startedAt)
 	if early <= 0 {
 		if w.cfg.Arrivals != Closed {
-			w.rec.crowded.Add(1)
+			w.recorder.noIdleConnection.Add(1)
 		}
 		return true
 	}
-	for ; early > 0 && !w.stopped.Load(); early = a.due - time.Since(w.began) {
-		time.Sleep(min(early, stopEvery))
+	for ; early > 0 && !w.stopped.Load(); early = a.due - time.Since(w.startedAt) {
+		time.Sleep(min(early, stopPollInterval))
 	}
-	w.rec.wake.record(-early)
+	w.recorder.wakeDelay.record(-early)
 	return !w.stopped.Load()
 }
 
 // stopPollInterval is how often a waiting worker checks whether the run was stopped.
-const stopEvery = 100 * time.Millisecond
+const stopPollInterval = 100 * time.Millisecond
 
 // sendSingle sends a request for one reservation, records the outcome, and schedules any follow-up.
-func (w *worker) single(a arrival) {
-	picked := w.workload.lines(w.rand, &w.menu)
-	fate, think := w.workload.fate(w.rand)
-	ttl := hold
-	if fate == Expire {
-		ttl = shortHold
+func (w *worker) sendSingle(a arrival) {
+	picked := w.workload.pickSKUs(w.rand, &w.catalog)
+	action, think := w.workload.pickAction(w.rand)
+	ttl := longTTL
+	if action == Expire {
+		ttl = shortTTL
 	}
-	key := w.key(a.n, -1)
+	key := w.idempotencyKey(a.sequence, -1)
 	sent := time.Now()
-	r := w.reserve(key, picked, ttl, w.left(a))
-	o := r.items[0]
-	w.rec.record(w.no, reserving, o, time.Since(w.began)-a.due, 1)
-	w.books.reserved(picked, o, sent)
+	r := w.reserve(key, picked, ttl, w.remainingTimeout(a))
+	o := r.outcomes[0]
+	w.recorder.record(w.index, opReserve, o, time.Since(w.startedAt)-a.due, 1)
+	w.accounts.recordReserve(picked, o, sent)
 	if o != Accepted {
 		return
 	}
 	if w.cfg.Repeat > 0 && r.id != "" && w.rand.Float64() < w.cfg.Repeat {
-		w.repeat(key, picked, ttl, r.id)
+		w.retryAccepted(key, picked, ttl, r.id)
 	}
-	switch fate {
+	switch action {
 	case Expire:
-		w.books.released(picked, time.Now().Add(shortHold))
+		w.accounts.recordAbandoned(picked, time.Now().Add(shortTTL))
 	case Confirm, Cancel:
-		w.think(followUp{id: r.id, fate: fate, skus: picked, due: time.Now().Add(think)})
+		w.scheduleFollowUp(followUp{id: r.id, action: action, skus: picked, due: time.Now().Add(think)})
 	}
 }
 
 // remainingTimeout returns the time until a request's deadline, which counts from when the request was due.
-func (w *worker) left(a arrival) time.Duration {
-	return w.cfg.Timeout - max(0, time.Since(w.began)-a.due)
+func (w *worker) remainingTimeout(a arrival) time.Duration {
+	return w.cfg.Timeout - max(0, time.Since(w.startedAt)-a.due)
 }
 
 // reserve requests one reservation, either with a raw HTTP request or through the Go client.
-func (w *worker) reserve(key string, picked []int, ttl, left time.Duration) reply {
+func (w *worker) reserve(key string, picked []int, ttl, timeout time.Duration) response {
 	lines := w.linesOf(picked)
 	if w.client != nil {
-		return w.call(key, lines, ttl, left)
+		return w.reserveWithClient(key, lines, ttl, timeout)
 	}
-	w.conn.writeReserve(lines, ttl)
-	return w.conn.post(pathReservations, key, 1, left)
+	w.conn.encodeReserve(lines, ttl)
+	return w.conn.post(pathReservations, key, 1, timeout)
 }
 
 func (w *worker) linesOf(picked []int) []api.Line {
 	lines := make([]api.Line, len(picked))
 	for i, p := range picked {
-		lines[i] = w.units[p]
+		lines[i] = w.unitLines[p]
 	}
 	return lines
 }
 
 // reserveWithClient requests one reservation through the Go client.
-func (w *worker) call(key string, lines []api.Line, ttl, left time.Duration) reply {
-	ctx, cancel := context.WithTimeout(context.Background(), left)
+func (w *worker) reserveWithClient(key string, lines []api.Line, ttl, timeout time.Duration) response {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	q := api.ReserveRequest{TTLSeconds: int64(ttl / time.Second)}
 	if len(lines) == 1 {
@@ -186,59 +186,59 @@ func (w *worker) call(key string, lines []api.Line, ttl, left time.Duration) rep
 	} else {
 		q.Lines = lines
 	}
-	held, err := w.client.Reserve(ctx, key, q)
+	reservation, err := w.client.Reserve(ctx, key, q)
 	switch {
 	case err == nil:
-		r := w.conn.all(1, Accepted)
-		r.id = held.ID
+		r := w.conn.uniformResponse(1, Accepted)
+		r.id = reservation.ID
 		return r
 	case errors.Is(err, client.InsufficientStock):
-		return w.conn.all(1, SoldOut)
+		return w.conn.uniformResponse(1, SoldOut)
 	case errors.Is(err, client.ErrNothingDone):
-		return w.conn.all(1, NotDone)
+		return w.conn.uniformResponse(1, NotDone)
 	case errors.Is(err, client.ErrUnknown):
-		return w.conn.all(1, Unknown)
+		return w.conn.uniformResponse(1, Unknown)
 	default:
-		return w.conn.all(1, Rejected)
+		return w.conn.uniformResponse(1, Rejected)
 	}
 }
 
 // retryAccepted sends an accepted reserve request again with the same key. If the response has a different
 // reservation ID, the cluster has created a duplicate.
-func (w *worker) repeat(key string, picked []int, ttl time.Duration, id string) {
+func (w *worker) retryAccepted(key string, picked []int, ttl time.Duration, id string) {
 	sent := time.Now()
 	r := w.reserve(key, picked, ttl, w.cfg.Timeout)
-	w.rec.record(w.no, repeating, r.items[0], time.Since(sent), 1)
-	w.books.repeated(r.items[0], r.id != id)
+	w.recorder.record(w.index, opRetry, r.outcomes[0], time.Since(sent), 1)
+	w.accounts.recordRetry(r.outcomes[0], r.id != id)
 }
 
 // sendBatch sends a batch of reservations and records their outcomes.
-func (w *worker) many(a arrival) {
-	w.one = w.one[:0]
-	for range w.batch {
-		w.one = append(w.one, w.workload.lines(w.rand, &w.menu))
+func (w *worker) sendBatch(a arrival) {
+	w.batchSKUs = w.batchSKUs[:0]
+	for range w.batchSize {
+		w.batchSKUs = append(w.batchSKUs, w.workload.pickSKUs(w.rand, &w.catalog))
 	}
-	w.conn.writeBatch(w.batch, func(i int) (string, []api.Line) { return w.key(a.n, i), w.linesOf(w.one[i]) }, hold)
+	w.conn.encodeBatch(w.batchSize, func(i int) (string, []api.Line) { return w.idempotencyKey(a.sequence, i), w.linesOf(w.batchSKUs[i]) }, longTTL)
 	sent := time.Now()
-	r := w.conn.post(pathReservations+"/batch", "", w.batch, w.left(a))
-	took := time.Since(w.began) - a.due
-	var counts [outcomes]int64
-	for i, o := range r.items {
+	r := w.conn.post(pathReservations+"/batch", "", w.batchSize, w.remainingTimeout(a))
+	took := time.Since(w.startedAt) - a.due
+	var counts [outcomeCount]int64
+	for i, o := range r.outcomes {
 		counts[o]++
-		w.books.reserved(w.one[i], o, sent)
+		w.accounts.recordReserve(w.batchSKUs[i], o, sent)
 	}
 	for o, n := range counts {
-		w.rec.record(w.no, reserving, Outcome(o), took, n)
+		w.recorder.record(w.index, opReserve, Outcome(o), took, n)
 	}
 }
 
 // idempotencyKey returns the key of an item in request n. The item is -1 if the request is not a batch. The key is
 // empty if the run uses no keys.
-func (w *worker) key(n int64, item int) string {
+func (w *worker) idempotencyKey(n int64, item int) string {
 	if !w.cfg.Keyed {
 		return ""
 	}
-	b := append(make([]byte, 0, 48), w.prefix...)
+	b := append(make([]byte, 0, 48), w.keyPrefix...)
 	b = strconv.AppendInt(b, n, 36)
 	if item >= 0 {
 		b = strconv.AppendInt(append(b, '.'), int64(item), 36)
@@ -247,23 +247,23 @@ func (w *worker) key(n int64, item int) string {
 }
 
 // scheduleFollowUp queues a follow-up when it becomes due.
-func (w *worker) think(f followUp) {
-	w.pending.Add(1)
-	time.AfterFunc(time.Until(f.due), func() { w.later <- f })
+func (w *worker) scheduleFollowUp(f followUp) {
+	w.pendingFollowUps.Add(1)
+	time.AfterFunc(time.Until(f.due), func() { w.dueFollowUps <- f })
 }
 
 // runFollowUps sends queued follow-ups until the queue is closed.
-func (w *worker) follow() {
+func (w *worker) runFollowUps() {
 	defer w.conn.close()
-	for f := range w.later {
-		verb, op := "/confirm", confirming
-		if f.fate == Cancel {
-			verb, op = "/cancel", canceling
+	for f := range w.dueFollowUps {
+		verb, op := "/confirm", opConfirm
+		if f.action == Cancel {
+			verb, op = "/cancel", opCancel
 		}
 		w.conn.body = w.conn.body[:0]
 		r := w.conn.post(pathReservations+"/"+f.id+verb, "", 1, w.cfg.Timeout)
-		w.rec.record(w.no, op, r.items[0], time.Since(f.due), 1)
-		w.books.followed(f, r.items[0])
-		w.pending.Done()
+		w.recorder.record(w.index, op, r.outcomes[0], time.Since(f.due), 1)
+		w.accounts.recordFollowUp(f, r.outcomes[0])
+		w.pendingFollowUps.Done()
 	}
 }

@@ -21,20 +21,20 @@ type fakeCluster struct {
 	*httptest.Server
 	fault string // "oversell", "forget", "duplicate", "strand", "unbalanced" or ""
 
-	mu    sync.Mutex
-	skus  map[string]*api.Audit
-	keys  map[string]*api.Reservation
-	byID  map[string]*api.Reservation
-	calls int
-	least time.Duration // The shortest timeout of any request so far, or 0.
-	stall chan struct{} // If set, single reserve requests block until it is closed.
+	mu               sync.Mutex
+	skus             map[string]*api.Audit
+	keys             map[string]*api.Reservation
+	byID             map[string]*api.Reservation
+	reservationCount int
+	minTimeout       time.Duration // The shortest timeout of any request so far, or 0.
+	stall            chan struct{} // If set, single reserve requests block until it is closed.
 }
 
 func newFakeCluster(t *testing.T, fault string) *fakeCluster {
 	f := &fakeCluster{fault: fault, skus: make(map[string]*api.Audit), keys: make(map[string]*api.Reservation), byID: make(map[string]*api.Reservation)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/cluster", func(w http.ResponseWriter, _ *http.Request) {
-		write(w, http.StatusOK, api.Cluster{ClusterID: "fake", Nodes: []api.Node{
+		writeJSON(w, http.StatusOK, api.Cluster{ClusterID: "fake", Nodes: []api.Node{
 			{ID: "n1", HTTP: strings.TrimPrefix(f.URL, "http://"), Alive: true, Version: "test"}, {ID: "n2", HTTP: "127.0.0.1:1"},
 		}, Shards: make([]api.Shard, 2)})
 	})
@@ -57,33 +57,33 @@ func newFakeCluster(t *testing.T, fault string) *fakeCluster {
 			sku := f.skus[r.PathValue("sku")]
 			sku.OnHand += q.Quantity
 			sku.Available += q.Quantity
-			write(w, http.StatusOK, struct{}{})
+			writeJSON(w, http.StatusOK, struct{}{})
 		}
 	})
 	mux.HandleFunc("GET /v1/skus/{sku}/audit", func(w http.ResponseWriter, r *http.Request) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		write(w, http.StatusOK, f.skus[r.PathValue("sku")])
+		writeJSON(w, http.StatusOK, f.skus[r.PathValue("sku")])
 	})
-	f.sell(mux)
+	f.handleReservations(mux)
 	f.Server = httptest.NewServer(mux)
 	t.Cleanup(f.Close)
 	return f
 }
 
-func (f *fakeCluster) sell(mux *http.ServeMux) {
+func (f *fakeCluster) handleReservations(mux *http.ServeMux) {
 	mux.HandleFunc("POST /v1/reservations", func(w http.ResponseWriter, r *http.Request) {
 		var q api.ReserveRequest
 		if json.NewDecoder(r.Body).Decode(&q) == nil {
-			f.note(r.Header.Get("X-Timeout-Ms"))
-			f.wait()
+			f.recordTimeout(r.Header.Get("X-Timeout-Ms"))
+			f.waitWhileStalled()
 			a := f.reserve(r.Header.Get("Idempotency-Key"), &q)
 			if a.Problem != nil {
-				write(w, a.Status, a.Problem)
+				writeJSON(w, a.Status, a.Problem)
 				return
 			}
 			w.Header().Set("Location", "/v1/reservations/"+a.Reservation.ID)
-			write(w, a.Status, a.Reservation)
+			writeJSON(w, a.Status, a.Reservation)
 		}
 	})
 	mux.HandleFunc("POST /v1/reservations/batch", func(w http.ResponseWriter, r *http.Request) {
@@ -93,14 +93,14 @@ func (f *fakeCluster) sell(mux *http.ServeMux) {
 			for i := range q.Reservations {
 				a.Results = append(a.Results, f.reserve(q.Reservations[i].IdempotencyKey, &q.Reservations[i].ReserveRequest))
 			}
-			write(w, http.StatusOK, a)
+			writeJSON(w, http.StatusOK, a)
 		}
 	})
 	mux.HandleFunc("POST /v1/reservations/{id}/{verb}", func(w http.ResponseWriter, r *http.Request) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		held := f.byID[r.PathValue("id")]
-		for _, l := range held.Lines {
+		reservation := f.byID[r.PathValue("id")]
+		for _, l := range reservation.Lines {
 			sku := f.skus[l.SKU]
 			sku.Reserved -= l.Quantity
 			if r.PathValue("verb") == "confirm" {
@@ -109,27 +109,27 @@ func (f *fakeCluster) sell(mux *http.ServeMux) {
 				sku.Available += l.Quantity
 			}
 		}
-		write(w, http.StatusOK, held)
+		writeJSON(w, http.StatusOK, reservation)
 	})
 }
 
 // recordTimeout updates minTimeout from the timeout header of a request.
-func (f *fakeCluster) note(timeout string) {
+func (f *fakeCluster) recordTimeout(timeout string) {
 	ms, err := strconv.Atoi(timeout)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if d := time.Duration(ms) * time.Millisecond; err == nil && (f.least == 0 || d < f.least) {
-		f.least = d
+	if d := time.Duration(ms) * time.Millisecond; err == nil && (f.minTimeout == 0 || d < f.minTimeout) {
+		f.minTimeout = d
 	}
 }
 
-func (f *fakeCluster) leastTime() time.Duration {
+func (f *fakeCluster) shortestTimeout() time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.least
+	return f.minTimeout
 }
 
-func (f *fakeCluster) wait() {
+func (f *fakeCluster) waitWhileStalled() {
 	f.mu.Lock()
 	stall := f.stall
 	f.mu.Unlock()
@@ -142,8 +142,8 @@ func (f *fakeCluster) wait() {
 func (f *fakeCluster) reserve(key string, q *api.ReserveRequest) api.BatchResult {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if held := f.keys[key]; held != nil && f.fault != "duplicate" {
-		return api.BatchResult{Status: http.StatusCreated, Reservation: held, Replayed: true}
+	if reservation := f.keys[key]; reservation != nil && f.fault != "duplicate" {
+		return api.BatchResult{Status: http.StatusCreated, Reservation: reservation, Replayed: true}
 	}
 	lines := q.Lines
 	if q.SKU != "" {
@@ -151,20 +151,20 @@ func (f *fakeCluster) reserve(key string, q *api.ReserveRequest) api.BatchResult
 	}
 	for _, l := range lines {
 		sku := f.skus[l.SKU]
-		if left := sku.Available; left < l.Quantity && f.fault != "oversell" || f.fault == "strand" && left <= 3 {
+		if timeout := sku.Available; timeout < l.Quantity && f.fault != "oversell" || f.fault == "strand" && timeout <= 3 {
 			return api.BatchResult{Status: http.StatusConflict, Problem: &api.Problem{Type: "/problems/x", Status: http.StatusConflict, Code: "insufficient-stock"}}
 		}
 	}
-	f.calls++
+	f.reservationCount++
 	for _, l := range lines {
-		if sku := f.skus[l.SKU]; f.fault != "forget" || f.calls%10 != 0 {
+		if sku := f.skus[l.SKU]; f.fault != "forget" || f.reservationCount%10 != 0 {
 			sku.Available -= l.Quantity
 			sku.Reserved += l.Quantity
 		}
 	}
-	held := &api.Reservation{ID: fmt.Sprintf("r-%d", f.calls), Status: api.StatusReserved, Lines: lines}
-	f.keys[key], f.byID[held.ID] = held, held
-	if q.TTLSeconds <= int64(shortHold/time.Second) {
+	reservation := &api.Reservation{ID: fmt.Sprintf("r-%d", f.reservationCount), Status: api.StatusReserved, Lines: lines}
+	f.keys[key], f.byID[reservation.ID] = reservation, reservation
+	if q.TTLSeconds <= int64(shortTTL/time.Second) {
 		time.AfterFunc(time.Duration(q.TTLSeconds)*time.Second, func() {
 			f.mu.Lock()
 			defer f.mu.Unlock()
@@ -174,10 +174,10 @@ func (f *fakeCluster) reserve(key string, q *api.ReserveRequest) api.BatchResult
 			}
 		})
 	}
-	return api.BatchResult{Status: http.StatusCreated, Reservation: held}
+	return api.BatchResult{Status: http.StatusCreated, Reservation: reservation}
 }
 
-func write(w http.ResponseWriter, status int, document any) {
+func writeJSON(w http.ResponseWriter, status int, document any) {
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(document) // The client may have disconnected.
 }

@@ -29,11 +29,11 @@ func TestConnUsesFallbackLast(t *testing.T) {
 		c := newConn(cfg, worker)
 		var tried []string
 		for range len(cfg.Nodes) {
-			tried = append(tried, c.clients[c.at].Addr)
+			tried = append(tried, c.clients[c.current].Addr)
 			c.failOver()
 		}
 		slices.Sort(tried)
-		if last := c.clients[c.at].Addr; !slices.Equal(tried, cfg.Nodes) || last != "a:1" {
+		if last := c.clients[c.current].Addr; !slices.Equal(tried, cfg.Nodes) || last != "a:1" {
 			t.Errorf("worker %d: tried %v and then %s, want %v and then a:1", worker, tried, last, cfg.Nodes)
 		}
 	}

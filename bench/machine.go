@@ -28,7 +28,7 @@ type Cluster struct {
 }
 
 // describeMachine describes the local machine. It leaves out any details that it cannot determine.
-func thisMachine(version string) Machine {
+func describeMachine(version string) Machine {
 	m := Machine{OS: runtime.GOOS + "/" + runtime.GOARCH, CPUs: runtime.NumCPU(), Go: runtime.Version(), Driver: version}
 	m.Kernel, _ = host.KernelVersion()
 	if all, err := cpu.Info(); err == nil && len(all) > 0 {

@@ -27,17 +27,17 @@ func (p *Proof) Holds() bool {
 }
 
 // addSKU compares the driver's account of one SKU with its stock reconciliation, and adds the result to p.
-func (p *Proof) add(a *account, audit *api.Audit) {
-	held := audit.Reserved + audit.Committed
-	promised := a.accepted.Load() - a.released.Load()
-	unsure, unsureOff := a.unsure.Load(), a.unsureOff.Load()
+func (p *Proof) addSKU(a *skuAccount, audit *api.Audit) {
+	reservation := audit.Reserved + audit.Committed
+	acknowledged := a.accepted.Load() - a.released.Load()
+	unknownReserves, unknownFollowUps := a.unknownReserves.Load(), a.unknownFollowUps.Load()
 	p.OnHand += audit.OnHand
-	p.Sold += held
-	p.Over += max(0, held-audit.OnHand, promised-unsureOff-audit.OnHand)
-	p.Lost += max(0, promised-unsureOff-held, a.confirmed.Load()-audit.Committed)
-	p.Duplicates += max(0, held-promised-unsure)
-	p.Unknown += unsure + unsureOff
-	if a.refusedSince() {
+	p.Sold += reservation
+	p.Over += max(0, reservation-audit.OnHand, acknowledged-unknownFollowUps-audit.OnHand)
+	p.Lost += max(0, acknowledged-unknownFollowUps-reservation, a.confirmed.Load()-audit.Committed)
+	p.Duplicates += max(0, reservation-acknowledged-unknownReserves)
+	p.Unknown += unknownReserves + unknownFollowUps
+	if a.rejectedAfterUnitsAdded() {
 		p.Stranded += audit.Available
 	}
 	if !audit.Balanced {

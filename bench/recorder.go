@@ -20,10 +20,10 @@ const (
 	NotDone                 // 429 or 503: the request had no effect
 	Unknown                 // any other 5xx, a timeout or a broken connection
 	GaveUp                  // not sent, because no connection became idle in time
-	outcomes
+	outcomeCount
 )
 
-var outcomeNames = [outcomes]string{"accepted", "sold_out", "rejected", "not_done", "unknown", "gave_up"}
+var outcomeNames = [outcomeCount]string{"accepted", "sold_out", "rejected", "not_done", "unknown", "gave_up"}
 
 // String returns the name used in results.
 func (o Outcome) String() string { return outcomeNames[o] }
@@ -32,29 +32,29 @@ func (o Outcome) String() string { return outcomeNames[o] }
 type operation uint8
 
 const (
-	reserving operation = iota
-	confirming
-	canceling
-	repeating // a deliberate retry of an accepted reservation, with the same key
-	operations
+	opReserve operation = iota
+	opConfirm
+	opCancel
+	opRetry // a deliberate retry of an accepted reservation, with the same key
+	operationCount
 )
 
-var operationNames = [operations]string{"reserve", "confirm", "cancel", "repeat"}
+var operationNames = [operationCount]string{"reserve", "confirm", "cancel", "repeat"}
 
 // Histograms record latencies from one microsecond to one minute, with three significant digits. One minute is
 // longer than any request timeout.
 const (
-	longestLatency  = int64(time.Minute / time.Microsecond)
-	latencyDigits   = 3
-	recorderStripes = 4 // per CPU core, so that workers rarely contend for a lock
+	maxLatencyMicros = int64(time.Minute / time.Microsecond)
+	latencyDigits    = 3
+	recorderStripes  = 4 // per CPU core, so that workers rarely contend for a lock
 )
 
 func newHistogram() *hdrhistogram.Histogram {
-	return hdrhistogram.New(1, longestLatency, latencyDigits)
+	return hdrhistogram.New(1, maxLatencyMicros, latencyDigits)
 }
 
 // histogramSet has a histogram per operation and outcome that occurred.
-type histogramSet [operations][outcomes]*hdrhistogram.Histogram
+type histogramSet [operationCount][outcomeCount]*hdrhistogram.Histogram
 
 func (s *histogramSet) record(op operation, o Outcome, latency time.Duration, n int64) {
 	h := s[op][o]
@@ -62,7 +62,7 @@ func (s *histogramSet) record(op operation, o Outcome, latency time.Duration, n 
 		h = newHistogram()
 		s[op][o] = h
 	}
-	micros := min(max(latency.Microseconds(), 1), longestLatency)
+	micros := min(max(latency.Microseconds(), 1), maxLatencyMicros)
 	_ = h.RecordValues(micros, n) // within the limits
 }
 
@@ -93,8 +93,8 @@ func (s *histogramSet) reset() {
 }
 
 // reserveCount returns the number of reservations that had the given outcome.
-func (s *histogramSet) reserved(o Outcome) int64 {
-	if h := s[reserving][o]; h != nil {
+func (s *histogramSet) reserveCount(o Outcome) int64 {
+	if h := s[opReserve][o]; h != nil {
 		return h.TotalCount()
 	}
 	return 0
@@ -102,35 +102,35 @@ func (s *histogramSet) reserved(o Outcome) int64 {
 
 // recorder collects latencies from many workers. The window collector drains it once per second.
 type recorder struct {
-	stripes []stripe
-	wake    hdrLock // How late idle workers woke up for a due request.
-	crowded atomic.Int64
-	sent    atomic.Int64
+	stripes          []recorderStripe
+	wakeDelay        lockedHistogram // How late idle workers woke up for a due request.
+	noIdleConnection atomic.Int64
+	offered          atomic.Int64
 }
 
 // recorderStripe holds the samples that some of the workers have recorded since the last drain.
-type stripe struct {
-	mu  sync.Mutex
-	now *histogramSet
-	_   [64]byte // separates the cache lines of stripes
+type recorderStripe struct {
+	mu         sync.Mutex
+	histograms *histogramSet
+	_          [64]byte // separates the cache lines of stripes
 }
 
 // lockedHistogram is a histogram that is safe for concurrent use.
-type hdrLock struct {
+type lockedHistogram struct {
 	mu sync.Mutex
 	h  *hdrhistogram.Histogram
 }
 
-func (l *hdrLock) record(d time.Duration) {
+func (l *lockedHistogram) record(d time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_ = l.h.RecordValue(min(max(d.Microseconds(), 1), longestLatency)) // within the limits
+	_ = l.h.RecordValue(min(max(d.Microseconds(), 1), maxLatencyMicros)) // within the limits
 }
 
 func newRecorder() *recorder {
-	r := &recorder{stripes: make([]stripe, recorderStripes*runtime.GOMAXPROCS(0)), wake: hdrLock{h: newHistogram()}}
+	r := &recorder{stripes: make([]recorderStripe, recorderStripes*runtime.GOMAXPROCS(0)), wakeDelay: lockedHistogram{h: newHistogram()}}
 	for i := range r.stripes {
-		r.stripes[i].now = new(histogramSet)
+		r.stripes[i].histograms = new(histogramSet)
 	}
 	return r
 }
@@ -143,17 +143,17 @@ func (r *recorder) record(worker int, op operation, o Outcome, latency time.Dura
 	s := &r.stripes[worker%len(r.stripes)]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.now.record(op, o, latency, n)
+	s.histograms.record(op, o, latency, n)
 }
 
 // drain removes and returns the samples that were recorded since the last call.
-func (r *recorder) turn() *histogramSet {
+func (r *recorder) drain() *histogramSet {
 	all := new(histogramSet)
 	for i := range r.stripes {
 		s := &r.stripes[i]
 		s.mu.Lock()
-		all.merge(s.now)
-		s.now.reset()
+		all.merge(s.histograms)
+		s.histograms.reset()
 		s.mu.Unlock()
 	}
 	return all

@@ -105,28 +105,28 @@ type Driver struct {
 
 // Above either of these thresholds, the load generator is considered the bottleneck.
 const (
-	wakeLimit = 5.0
-	cpuLimit  = 0.85
+	maxWakeDelayMillis = 5.0
+	maxCPUFraction     = 0.85
 )
 
 // detectBottleneck sets Limit if the load generator was the bottleneck.
-func (d *Driver) judge() {
+func (d *Driver) detectBottleneck() {
 	switch {
-	case d.CPU > cpuLimit*float64(d.CPUs):
+	case d.CPU > maxCPUFraction*float64(d.CPUs):
 		d.Limit = "it used nearly all CPU cores; run it on a separate machine or use fewer connections"
-	case d.WakeP99 > wakeLimit:
+	case d.WakeP99 > maxWakeDelayMillis:
 		d.Limit = "it could not send requests on schedule, because other processes kept the machine busy"
 	}
 }
 
-func ms(micros int64) float64 { return float64(micros) / 1000 }
+func microsToMillis(micros int64) float64 { return float64(micros) / 1000 }
 
 // summarizeLatency returns the statistics of a histogram, optionally with its distribution curve.
-func latencyOf(o Outcome, h *hdrhistogram.Histogram, curve bool) OutcomeLatency {
+func summarizeLatency(o Outcome, h *hdrhistogram.Histogram, curve bool) OutcomeLatency {
 	l := OutcomeLatency{
-		Outcome: o.String(), Count: h.TotalCount(), Mean: math.Round(h.Mean()) / 1000, Min: ms(h.Min()),
-		P50: ms(h.ValueAtPercentile(50)), P90: ms(h.ValueAtPercentile(90)), P99: ms(h.ValueAtPercentile(99)),
-		P999: ms(h.ValueAtPercentile(99.9)), Max: ms(h.Max()),
+		Outcome: o.String(), Count: h.TotalCount(), Mean: math.Round(h.Mean()) / 1000, Min: microsToMillis(h.Min()),
+		P50: microsToMillis(h.ValueAtPercentile(50)), P90: microsToMillis(h.ValueAtPercentile(90)), P99: microsToMillis(h.ValueAtPercentile(99)),
+		P999: microsToMillis(h.ValueAtPercentile(99.9)), Max: microsToMillis(h.Max()),
 	}
 	if !curve {
 		return l
@@ -134,19 +134,19 @@ func latencyOf(o Outcome, h *hdrhistogram.Histogram, curve bool) OutcomeLatency 
 	// The steps shrink toward the 100th percentile, until a step is about one request.
 	for rest := 100.0; rest*float64(l.Count) >= 50; rest /= math.Sqrt2 {
 		p := 100 - rest
-		l.Curve = append(l.Curve, Point{p, ms(h.ValueAtPercentile(p))})
+		l.Curve = append(l.Curve, Point{p, microsToMillis(h.ValueAtPercentile(p))})
 	}
 	l.Curve = append(l.Curve, Point{100, l.Max})
 	return l
 }
 
 // summarizeOperations returns the latency statistics of each operation that occurred.
-func operationsOf(s *histogramSet) (all []Operation) {
+func summarizeOperations(s *histogramSet) (all []Operation) {
 	for op := range s {
 		var o Operation
 		for i, h := range s[op] {
 			if h != nil && h.TotalCount() > 0 {
-				o.Outcomes = append(o.Outcomes, latencyOf(Outcome(i), h, operation(op) == reserving))
+				o.Outcomes = append(o.Outcomes, summarizeLatency(Outcome(i), h, operation(op) == opReserve))
 			}
 		}
 		if o.Outcomes != nil {
@@ -158,16 +158,16 @@ func operationsOf(s *histogramSet) (all []Operation) {
 }
 
 // summarizeWindow returns the statistics of one window from the samples that were recorded in it.
-func windowOf(s *histogramSet, at, lasted time.Duration) Window {
+func summarizeWindow(s *histogramSet, at, lasted time.Duration) Window {
 	w := Window{At: at.Seconds(), Seconds: lasted.Seconds(), Outcomes: make(map[string]int64)}
-	for o := range outcomes {
-		if n := s.reserved(o); n > 0 {
+	for o := range outcomeCount {
+		if n := s.reserveCount(o); n > 0 {
 			w.Outcomes[o.String()] = n
 		}
 	}
-	if h := s[reserving][Accepted]; h != nil && h.TotalCount() > 0 {
-		w.P50, w.P99 = ms(h.ValueAtPercentile(50)), ms(h.ValueAtPercentile(99))
-		w.P999, w.Max = ms(h.ValueAtPercentile(99.9)), ms(h.Max())
+	if h := s[opReserve][Accepted]; h != nil && h.TotalCount() > 0 {
+		w.P50, w.P99 = microsToMillis(h.ValueAtPercentile(50)), microsToMillis(h.ValueAtPercentile(99))
+		w.P999, w.Max = microsToMillis(h.ValueAtPercentile(99.9)), microsToMillis(h.Max())
 	}
 	return w
 }

@@ -33,7 +33,7 @@ func TestEveryWorkload(t *testing.T) {
 			if (w.Name == "mix") != (names["confirm accepted"] > 0 && names["cancel accepted"] > 0) {
 				t.Errorf("got the outcomes %v, want confirms and cancels in exactly the mix workload", names)
 			}
-			if w.batch == 0 && w.Name != "sellout" && r.Proof.Repeats == 0 {
+			if w.defaultBatchSize == 0 && w.Name != "sellout" && r.Proof.Repeats == 0 {
 				t.Error("no reservation was retried, want some")
 			}
 		})
@@ -78,7 +78,7 @@ func TestProofNotices(t *testing.T) {
 
 // TestStallCountsTowardLatency checks that the latency of requests that are due during a stall counts from when
 // they were due, although they could not be sent then.
-func TestStallIsCharged(t *testing.T) {
+func TestStallCountsTowardLatency(t *testing.T) {
 	f := newFakeCluster(t, "")
 	cfg := f.config("hot")
 	cfg.Arrivals = Constant
@@ -105,7 +105,7 @@ func TestStallIsCharged(t *testing.T) {
 
 // TestOverdueRequestsAreNotSent checks that the driver drops requests whose deadline passes before a connection is
 // idle.
-func TestWhoWaitsTooLongGivesUp(t *testing.T) {
+func TestOverdueRequestsAreNotSent(t *testing.T) {
 	f := newFakeCluster(t, "")
 	cfg := f.config("hot")
 	cfg.Arrivals = Constant
@@ -124,7 +124,7 @@ func TestWhoWaitsTooLongGivesUp(t *testing.T) {
 	if counts["gave_up"] < 50 || counts["accepted"] < 50 || !r.Proof.Holds() {
 		t.Errorf("got %v and %+v, want at least 50 gave_up, 50 accepted and a passing proof", counts, r.Proof)
 	}
-	if asked := counts["gave_up"] + counts["accepted"] + counts["unknown"]; asked != 499 || r.Rates.Answered > 499 {
+	if requested := counts["gave_up"] + counts["accepted"] + counts["unknown"]; requested != 499 || r.Rates.Answered > 499 {
 		t.Errorf("got the outcomes %v and the rates %+v, want 499 requests in total", counts, r.Rates)
 	}
 }
@@ -152,7 +152,7 @@ func TestDeadlinesCountFromWhenRequestsAreDue(t *testing.T) {
 	if gaveUp < 50 || r.Settings.Patience != 0.2 {
 		t.Errorf("%d requests were dropped with the settings %+v, want at least 50 and a maximum wait of 0.2 s", gaveUp, r.Settings)
 	}
-	if least := f.leastTime(); least > 9950*time.Millisecond || least < 9*time.Second {
+	if least := f.shortestTimeout(); least > 9950*time.Millisecond || least < 9*time.Second {
 		t.Errorf("the shortest timeout was %v, want 9s to 9.95s after subtracting the wait", least)
 	}
 }
@@ -178,7 +178,7 @@ func TestInterruptedRun(t *testing.T) {
 
 // TestUnreachableCluster checks that an unreachable admin port is an error, and that an unreachable data port gives
 // unknown outcomes.
-func TestNobodyThere(t *testing.T) {
+func TestUnreachableCluster(t *testing.T) {
 	cfg := Default()
 	cfg.Ops = "http://127.0.0.1:1"
 	if _, err := Run(t.Context(), cfg, "test", nil); err == nil {
@@ -208,7 +208,7 @@ func TestCertificateForAnotherName(t *testing.T) {
 }
 
 // TestRunWithGoClient checks a run through the Go client, which batches requests.
-func TestClientRuns(t *testing.T) {
+func TestRunWithGoClient(t *testing.T) {
 	f := newFakeCluster(t, "")
 	cfg := f.config("carts")
 	cfg.Client, cfg.Connections = true, 32
@@ -218,7 +218,7 @@ func TestClientRuns(t *testing.T) {
 }
 
 // TestValidateConfig checks that Validate rejects invalid configurations and accepts the default.
-func TestConfig(t *testing.T) {
+func TestValidateConfig(t *testing.T) {
 	for name, change := range map[string]func(c *Config){
 		"address":     func(c *Config) { c.Nodes = []string{"http://127.0.0.1:8400"} },
 		"no port":     func(c *Config) { c.Nodes = []string{"localhost"} },

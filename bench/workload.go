@@ -8,16 +8,16 @@ import (
 )
 
 const (
-	maxUnits = 1_000_000_000
-	maxSKUs  = 100_000
-	maxCart  = 32       // the API's limit
-	plenty   = maxUnits // more units than any run requests
+	maxUnits       = 1_000_000_000
+	maxSKUs        = 100_000
+	maxCartLines   = 32       // the API's limit
+	unlimitedStock = maxUnits // more units than any run requests
 
 	// longTTL is the TTL of all reservations that are not left to expire. It outlasts a run, so that the
 	// reservations can be counted at the end.
-	hold = 24 * time.Hour
+	longTTL = 24 * time.Hour
 	// shortTTL is the TTL of reservations that are left to expire.
-	shortHold = 2 * time.Second
+	shortTTL = 2 * time.Second
 )
 
 // BuyerAction is what a simulated buyer does with a reservation.
@@ -37,77 +37,77 @@ type Workload struct {
 	Name  string
 	About string // one sentence
 
-	skus int
+	defaultSKUCount int
 	// defaultStock returns the units of each SKU, given the units that the run is expected to request of that SKU.
-	stock func(asked float64) int64
-	batch int
+	defaultStock     func(asked float64) int64
+	defaultBatchSize int
 	// The default number of SKUs in a cart. It is 0 if the workload does not support carts.
-	cart int
+	defaultCartSize int
 
 	// pickSKUs returns the indexes of the SKUs of one reservation, which has one unit of each.
-	lines func(r *rand.Rand, m *menu) []int
-	fate  func(r *rand.Rand) (Fate, time.Duration)
+	pickSKUs   func(r *rand.Rand, m *catalog) []int
+	pickAction func(r *rand.Rand) (Fate, time.Duration)
 	// hasFollowUps is true if some reservations are confirmed or canceled.
-	followed bool
-	profile  profile // If it is nil, the rate is constant.
+	hasFollowUps bool
+	profile      rateProfile // If it is nil, the rate is constant.
 	// The fraction of the run after which all SKUs are restocked. It is 0 if the workload has no restock.
-	restock float64
+	restockAtFraction float64
 }
 
 // rateProfile returns the fraction of the peak request rate at a given time of a run.
-type profile func(at, length time.Duration) float64
+type rateProfile func(at, length time.Duration) float64
 
 // catalog describes the SKUs that a worker chooses from.
-type menu struct {
-	n    int        // The number of SKUs.
-	cart int        // The number of SKUs in a cart.
-	pick func() int // Returns a random SKU index with a Zipf distribution.
+type catalog struct {
+	skuCount int        // The number of SKUs.
+	cartSize int        // The number of SKUs in a cart.
+	pickZipf func() int // Returns a random SKU index with a Zipf distribution.
 }
 
 // workloads lists all workloads in the order of the help text.
 var workloads = []Workload{
 	{
 		Name: "hot", About: "one SKU that never sells out",
-		skus: 1, stock: endless, lines: oneSKU, fate: keep,
+		defaultSKUCount: 1, defaultStock: alwaysUnlimitedStock, pickSKUs: pickFirstSKU, pickAction: alwaysKeepReserved,
 	},
 	{
 		Name: "zipf", About: "1,000 SKUs that never sell out, with skewed demand (Zipf, exponent 1.1)",
-		skus: 1000, stock: endless, lines: byZipf, fate: keep,
+		defaultSKUCount: 1000, defaultStock: alwaysUnlimitedStock, pickSKUs: pickZipfSKU, pickAction: alwaysKeepReserved,
 	},
 	{
 		Name: "carts", About: "carts of three SKUs, chosen at random from 200",
-		skus: 200, stock: endless, cart: 3, lines: cart, fate: keep,
+		defaultSKUCount: 200, defaultStock: alwaysUnlimitedStock, defaultCartSize: 3, pickSKUs: pickCart, pickAction: alwaysKeepReserved,
 	},
 	{
 		Name: "catalogue", About: "20,000 SKUs with 30 units each and uniform demand",
-		skus: 20_000, stock: func(float64) int64 { return 30 }, cart: 1, lines: cart, fate: keep,
+		defaultSKUCount: 20_000, defaultStock: func(float64) int64 { return 30 }, defaultCartSize: 1, pickSKUs: pickCart, pickAction: alwaysKeepReserved,
 	},
 	{
 		Name: "sellout", About: "one SKU with 100 times as many requests as units",
-		skus: 1, stock: func(asked float64) int64 { return max(1, int64(asked/100)) }, lines: oneSKU, fate: keep,
+		defaultSKUCount: 1, defaultStock: func(asked float64) int64 { return max(1, int64(asked/100)) }, pickSKUs: pickFirstSKU, pickAction: alwaysKeepReserved,
 	},
 	{
 		Name: "opening", About: "the start of a flash sale: the request rate rises 122-fold within a second (requires --rate)",
-		skus: 1, stock: endless, lines: oneSKU, fate: keep, profile: opening,
+		defaultSKUCount: 1, defaultStock: alwaysUnlimitedStock, pickSKUs: pickFirstSKU, pickAction: alwaysKeepReserved, profile: saleOpeningProfile,
 	},
 	{
 		Name: "mix", About: "10 SKUs whose reservations are confirmed (50%), canceled (30%) or left to expire (20%)",
-		skus: 10, stock: endless, lines: anySKU, fate: mixed, followed: true,
+		defaultSKUCount: 10, defaultStock: alwaysUnlimitedStock, pickSKUs: pickUniformSKU, pickAction: pickMixedAction, hasFollowUps: true,
 	},
 	{
 		Name: "restock", About: "one SKU that sells out and is restocked halfway through the run",
-		skus: 1, stock: func(asked float64) int64 { return max(1, int64(asked/4)) }, lines: oneSKU, fate: keep, restock: 0.5,
+		defaultSKUCount: 1, defaultStock: func(asked float64) int64 { return max(1, int64(asked/4)) }, pickSKUs: pickFirstSKU, pickAction: alwaysKeepReserved, restockAtFraction: 0.5,
 	},
 	{
 		Name: "batch", About: "one SKU that never sells out, with 100 reservations per request",
-		skus: 1, stock: endless, batch: 100, lines: oneSKU, fate: keep,
+		defaultSKUCount: 1, defaultStock: alwaysUnlimitedStock, defaultBatchSize: 100, pickSKUs: pickFirstSKU, pickAction: alwaysKeepReserved,
 	},
 }
 
 // Workloads returns all workloads.
 func Workloads() []Workload { return workloads }
 
-func find(name string) (*Workload, error) {
+func findWorkload(name string) (*Workload, error) {
 	var names []string
 	for i := range workloads {
 		if workloads[i].Name == name {
@@ -118,20 +118,20 @@ func find(name string) (*Workload, error) {
 	return nil, fmt.Errorf("unknown workload %q: choose one of %s", name, strings.Join(names, ", "))
 }
 
-func endless(float64) int64 { return plenty }
+func alwaysUnlimitedStock(float64) int64 { return unlimitedStock }
 
-var theOne = []int{0}
+var firstSKUOnly = []int{0}
 
-func oneSKU(*rand.Rand, *menu) []int { return theOne }
+func pickFirstSKU(*rand.Rand, *catalog) []int { return firstSKUOnly }
 
-func anySKU(r *rand.Rand, m *menu) []int { return []int{r.IntN(m.n)} }
+func pickUniformSKU(r *rand.Rand, m *catalog) []int { return []int{r.IntN(m.skuCount)} }
 
-func byZipf(_ *rand.Rand, m *menu) []int { return []int{m.pick()} }
+func pickZipfSKU(_ *rand.Rand, m *catalog) []int { return []int{m.pickZipf()} }
 
-func cart(r *rand.Rand, m *menu) []int {
-	picked := []int{r.IntN(m.n)}
-	for len(picked) < min(m.cart, m.n) {
-		next := r.IntN(m.n)
+func pickCart(r *rand.Rand, m *catalog) []int {
+	picked := []int{r.IntN(m.skuCount)}
+	for len(picked) < min(m.cartSize, m.skuCount) {
+		next := r.IntN(m.skuCount)
 		for _, p := range picked {
 			if p == next {
 				next = -1
@@ -145,10 +145,10 @@ func cart(r *rand.Rand, m *menu) []int {
 	return picked
 }
 
-func keep(*rand.Rand) (Fate, time.Duration) { return Keep, 0 }
+func alwaysKeepReserved(*rand.Rand) (Fate, time.Duration) { return Keep, 0 }
 
 // pickMixedAction returns a random action for a buyer, and the think time before the buyer takes it.
-func mixed(r *rand.Rand) (Fate, time.Duration) {
+func pickMixedAction(r *rand.Rand) (Fate, time.Duration) {
 	think := time.Duration(r.Int64N(int64(time.Second)))
 	switch n := r.IntN(10); {
 	case n < 5:
@@ -162,17 +162,17 @@ func mixed(r *rand.Rand) (Fate, time.Duration) {
 
 // openingRateFactor is the factor by which demand grows within a second when a sale opens. Alibaba reported a
 // factor of 122 for its Double 11 sale.
-const openingRise = 122
+const openingRateFactor = 122
 
 // saleOpeningProfile is the rateProfile of a sale that opens after a fifth of the run. The rate reaches its peak
 // within a second, or within a tenth of the run if that is shorter.
-func opening(at, length time.Duration) float64 {
+func saleOpeningProfile(at, length time.Duration) float64 {
 	rise := min(time.Second, length/10)
 	switch passed := at - length/5; {
 	case passed < 0:
-		return 1.0 / openingRise
+		return 1.0 / openingRateFactor
 	case passed < rise:
-		return 1.0/openingRise + (1-1.0/openingRise)*passed.Seconds()/rise.Seconds()
+		return 1.0/openingRateFactor + (1-1.0/openingRateFactor)*passed.Seconds()/rise.Seconds()
 	default:
 		return 1
 	}
@@ -182,7 +182,7 @@ func opening(at, length time.Duration) float64 {
 const zipfExponent = 1.1
 
 // newZipfPicker returns a function that draws numbers from 0 to n-1 with a Zipf distribution.
-func zipf(r *rand.Rand, n int) func() int {
+func newZipfPicker(r *rand.Rand, n int) func() int {
 	z := rand.NewZipf(r, zipfExponent, 1, uint64(n-1))
 	return func() int { return int(z.Uint64()) }
 }

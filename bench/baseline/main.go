@@ -13,7 +13,7 @@ import (
 )
 
 // responseBody has the length of a real reservation.
-const answer = `{"id":"r-000g000000005a8x","status":"reserved","lines":[{"sku":"demo","quantity":1}],` +
+const responseBody = `{"id":"r-000g000000005a8x","status":"reserved","lines":[{"sku":"demo","quantity":1}],` +
 	`"created_at":"2026-01-01T00:00:00.000Z","expires_at":"2026-01-01T00:10:00.000Z"}`
 
 func main() {
@@ -25,12 +25,12 @@ func main() {
 		log.Fatal(err)
 	}
 	fmt.Fprintln(os.Stdout, l.Addr())
-	server := &http.Server{Handler: http.HandlerFunc(nothing), ReadHeaderTimeout: 5 * time.Second}
+	server := &http.Server{Handler: http.HandlerFunc(serveConstantResponse), ReadHeaderTimeout: 5 * time.Second}
 	log.Fatal(server.Serve(l))
 }
 
 // serveConstantResponse discards the request body and sends responseBody.
-func nothing(w http.ResponseWriter, r *http.Request) {
+func serveConstantResponse(w http.ResponseWriter, r *http.Request) {
 	if _, err := io.Copy(io.Discard, r.Body); err != nil {
 		return // The client has disconnected.
 	}
@@ -40,5 +40,5 @@ func nothing(w http.ResponseWriter, r *http.Request) {
 	h.Set("Location", "/v1/reservations/r-000g000000005a8x")
 	h.Set("Request-Id", "32pkbbobfkehl1njdgwqca0g88")
 	w.WriteHeader(http.StatusCreated)
-	_, _ = io.WriteString(w, answer)
+	_, _ = io.WriteString(w, responseBody)
 }

@@ -16,29 +16,29 @@ import (
 )
 
 // withRedis starts Redis or Valkey, calls f with its address, and then stops it.
-func (b *bench) redis(which server, f func(addr string)) {
+func (b *benchmark) withRedis(which serverSet, f func(addr string)) {
 	b.Helper()
-	s := servers(b, which)
+	s := startTestServers(b, which)
 	defer s.Close()
-	p, err := openLua(b.Context(), s)
+	p, err := openRedisLua(b.Context(), s)
 	b.must(err)
-	b.must(p.Stock(b.Context(), hotUnits))
+	b.must(p.ResetStock(b.Context(), hotUnits))
 	f(s.RedisAddr)
 }
 
 // cluster is a Stockade cluster in which each node is a process.
 type cluster struct {
-	*bench
+	*benchmark
 	*Servers
 	addr string // The data port of the first node.
 }
 
 // withStockade starts three nodes with default settings, calls f, and then stops them.
-func (b *bench) stockade(f func(*cluster)) {
+func (b *benchmark) withStockade(f func(*cluster)) {
 	b.Helper()
-	c := b.cluster(b.builds[0], 3, 1)
+	c := b.startCluster(b.builds[0], 3, 1)
 	defer c.Close()
-	c.settle()
+	c.awaitStableLeaders()
 	f(c)
 }
 
@@ -46,14 +46,14 @@ func (b *bench) stockade(f func(*cluster)) {
 const defaultShards = 6
 
 // startCluster starts a cluster, waits until it is ready, and creates the SKUs "demo" and "gone".
-func (b *bench) cluster(of build, nodes, activeShards int) *cluster {
+func (b *benchmark) startCluster(binary build, nodes, activeShards int) *cluster {
 	b.Helper()
-	c := &cluster{bench: b, Servers: servers(b, 0)}
+	c := &cluster{benchmark: b, Servers: startTestServers(b, 0)}
 	args := []string{"--in-use", strconv.Itoa(activeShards), "--shards", strconv.Itoa(max(activeShards, defaultShards))}
-	b.must(c.startNodes(b.Context(), of.program, nodes, args...))
+	b.must(c.startNodes(b.Context(), binary.program, nodes, args...))
 	c.addr = c.StockadeAddrs[0]
-	c.create("demo", hotUnits)
-	c.create("gone", 1)
+	c.mustCreateSKU("demo", hotUnits)
+	c.mustCreateSKU("gone", 1)
 	return c
 }
 
@@ -67,18 +67,18 @@ func (c *cluster) kill() {
 
 // awaitStableLeaders waits for the leadership transfers that follow the first elections. In a cluster of three
 // nodes, the last node then leads the first shard.
-func (c *cluster) settle() {
+func (c *cluster) awaitStableLeaders() {
 	c.Helper()
-	c.must(c.await(c.Context(), c.leadersSettled))
+	c.must(c.await(c.Context(), c.checkLeadersStable))
 }
 
-func (c *cluster) create(sku string, units int) {
+func (c *cluster) mustCreateSKU(sku string, units int) {
 	c.Helper()
 	c.must(c.createSKU(c.Context(), sku, units))
 }
 
-// metric sums a metric over all shards and nodes. It returns 0 if the build does not have the metric.
-func (c *cluster) metric(name string) (sum float64) {
+// sumMetric sums a metric over all shards and nodes. It returns 0 if the build does not have the metric.
+func (c *cluster) sumMetric(name string) (sum float64) {
 	c.Helper()
 	for _, url := range c.StockadeAdminURLs {
 		res, err := http.Get(url + "/metrics")
@@ -96,10 +96,10 @@ func (c *cluster) metric(name string) (sum float64) {
 }
 
 // totalCPUTime returns the CPU time that all nodes have used.
-func (c *cluster) processor() time.Duration { return c.cpuTime(c.processes...) }
+func (c *cluster) totalCPUTime() time.Duration { return c.cpuTime(c.processes...) }
 
 // cpuTime returns the total CPU time that processes have used.
-func (b *bench) cpuTime(processes ...*process) (sum time.Duration) {
+func (b *benchmark) cpuTime(processes ...*process) (sum time.Duration) {
 	b.Helper()
 	for _, p := range processes {
 		var t unix.Timespec
@@ -110,22 +110,22 @@ func (b *bench) cpuTime(processes ...*process) (sum time.Duration) {
 }
 
 // warmUp sends requests for a second without measuring.
-func (c *cluster) warmUp(p protocol) {
+func (c *cluster) warmUp(p requestTemplate) {
 	c.Helper()
-	_, err := p.load(64, time.Second, c.addr)
+	_, err := p.runLoad(64, time.Second, c.addr)
 	c.must(err)
 }
 
 // measureIdleCPU returns the CPU time that the nodes use without requests, in milliseconds per second.
-func (c *cluster) atRest() float64 {
+func (c *cluster) measureIdleCPU() float64 {
 	<-time.After(time.Second) // Let the startup finish.
-	before := c.processor()
-	<-time.After(each)
-	return (c.processor() - before).Seconds() * 1000 / each.Seconds()
+	before := c.totalCPUTime()
+	<-time.After(measurementDuration)
+	return (c.totalCPUTime() - before).Seconds() * 1000 / measurementDuration.Seconds()
 }
 
 // medianDuration calls f n times and returns the median duration of a call.
-func (b *bench) median(n int, f func() error) time.Duration {
+func (b *benchmark) medianDuration(n int, f func() error) time.Duration {
 	b.Helper()
 	took := make([]time.Duration, n)
 	for i := range took {
@@ -138,11 +138,11 @@ func (b *bench) median(n int, f func() error) time.Duration {
 }
 
 // measureFsync returns the median time to append 4 KiB to a file and fsync it.
-func (b *bench) sync() time.Duration {
-	file, err := os.Create(filepath.Join(b.programs, "sync"))
+func (b *benchmark) measureFsync() time.Duration {
+	file, err := os.Create(filepath.Join(b.programDir, "sync"))
 	b.must(err)
 	defer file.Close()
-	return b.median(500, func() error {
+	return b.medianDuration(500, func() error {
 		if _, err := file.Write(make([]byte, 4096)); err != nil {
 			return err
 		}
@@ -151,7 +151,7 @@ func (b *bench) sync() time.Duration {
 }
 
 // measureRoundTrip returns the median time to send 64 bytes over loopback and receive them back.
-func (b *bench) roundTrip() time.Duration {
+func (b *benchmark) measureRoundTrip() time.Duration {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	b.must(err)
 	defer l.Close()
@@ -165,7 +165,7 @@ func (b *bench) roundTrip() time.Duration {
 	b.must(err)
 	defer c.Close()
 	text := make([]byte, 64)
-	return b.median(2000, func() error {
+	return b.medianDuration(2000, func() error {
 		if _, err := c.Write(text); err != nil {
 			return err
 		}

@@ -14,8 +14,8 @@ import (
 // A simulated machine gets cpuQuota of CPU time in each cpuPeriod, and is throttled for the rest of the period. The
 // period is short, because each step of a reservation may have to wait for the next period.
 const (
-	period = 20 * time.Millisecond
-	quota  = period / 10
+	cpuPeriod = 20 * time.Millisecond
+	cpuQuota  = cpuPeriod / 10
 )
 
 // cgroup is a Linux control group that simulates one machine by limiting its CPU time.
@@ -44,14 +44,14 @@ func newCgroup(name string) (cgroup, error) {
 func (g cgroup) add(pid int) error { return g.write("cgroup.procs", strconv.Itoa(pid)) }
 
 // setLimited turns the group's CPU quota on or off.
-func (g cgroup) limit(on bool) error {
+func (g cgroup) setLimited(on bool) error {
 	switch {
 	case g.v1 && on:
-		return errors.Join(g.write("cpu.cfs_period_us", fmt.Sprint(period.Microseconds())), g.write("cpu.cfs_quota_us", fmt.Sprint(quota.Microseconds())))
+		return errors.Join(g.write("cpu.cfs_period_us", fmt.Sprint(cpuPeriod.Microseconds())), g.write("cpu.cfs_quota_us", fmt.Sprint(cpuQuota.Microseconds())))
 	case g.v1:
 		return g.write("cpu.cfs_quota_us", "-1")
 	case on:
-		return g.write("cpu.max", fmt.Sprint(quota.Microseconds(), period.Microseconds()))
+		return g.write("cpu.max", fmt.Sprint(cpuQuota.Microseconds(), cpuPeriod.Microseconds()))
 	}
 	return g.write("cpu.max", "max")
 }

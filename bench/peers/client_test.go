@@ -17,50 +17,54 @@ import (
 
 // loadClient sends requests over many connections, with one request in flight on each. One thread serves all
 // connections with two system calls per request, because the client shares the CPU cores with the measured servers.
-type client struct {
-	protocol
-	poll   int // The epoll file descriptor.
-	events []syscall.EpollEvent
-	conns  []*conn
+type loadClient struct {
+	requestTemplate
+	epollFD int // The epoll file descriptor.
+	events  []syscall.EpollEvent
+	conns   []*conn
 
-	next int64 // The number that becomes the next reservation's idempotency key.
-	tally
+	nextKey int64 // The number that becomes the next reservation's idempotency key.
+	loadResult
 }
 
 // loadResult contains the counts and the latencies of one load run.
-type tally struct {
-	made        int             // successful reservations
-	rejected    int             // responses with status 409
-	unknown     int             // responses with status 504, whose outcome is not known
-	unavailable []time.Duration // latency of each response with status 503
-	lasted      time.Duration
-	took        []time.Duration // latency of each request, sorted
+type loadResult struct {
+	accepted             int             // successful reservations
+	rejected             int             // responses with status 409
+	unknown              int             // responses with status 504, whose outcome is not known
+	unavailableLatencies []time.Duration // latency of each response with status 503
+	duration             time.Duration
+	latencies            []time.Duration // latency of each request, sorted
 }
 
 // rate returns the successful reservations per second.
-func (t tally) rate() float64 { return float64(t.made) / t.lasted.Seconds() }
+func (t loadResult) rate() float64 { return float64(t.accepted) / t.duration.Seconds() }
 
 // completedRate returns the requests per second that were either accepted or rejected for lack of stock.
-func (t tally) completedRate() float64 { return float64(t.made+t.rejected) / t.lasted.Seconds() }
+func (t loadResult) completedRate() float64 {
+	return float64(t.accepted+t.rejected) / t.duration.Seconds()
+}
 
 // rejectedPercent returns the percentage of responses with status 409.
-func (t tally) rejectedPercent() float64 { return 100 * float64(t.rejected) / float64(len(t.took)) }
+func (t loadResult) rejectedPercent() float64 {
+	return 100 * float64(t.rejected) / float64(len(t.latencies))
+}
 
 // failed returns the number of responses that neither accepted nor rejected a reservation, such as 503 and 504.
-func (t tally) failed() int { return len(t.took) - t.made - t.rejected }
+func (t loadResult) failed() int { return len(t.latencies) - t.accepted - t.rejected }
 
 // add adds the results of another run. Afterward, the latencies are no longer sorted.
-func (t *tally) add(run tally) {
-	t.made += run.made
+func (t *loadResult) add(run loadResult) {
+	t.accepted += run.accepted
 	t.rejected += run.rejected
 	t.unknown += run.unknown
-	t.unavailable = append(t.unavailable, run.unavailable...)
-	t.lasted += run.lasted
-	t.took = append(t.took, run.took...)
+	t.unavailableLatencies = append(t.unavailableLatencies, run.unavailableLatencies...)
+	t.duration += run.duration
+	t.latencies = append(t.latencies, run.latencies...)
 }
 
 // p50 returns the median latency of a request.
-func (t tally) p50() time.Duration { return percentile(t.took, 50) }
+func (t loadResult) p50() time.Duration { return percentile(t.latencies, 50) }
 
 func percentile(sorted []time.Duration, percent float64) time.Duration {
 	return sorted[int(float64(len(sorted))*percent/100)]
@@ -69,28 +73,28 @@ func percentile(sorted []time.Duration, percent float64) time.Duration {
 // conn is a connection with at most one request in flight.
 type conn struct {
 	*socket.Conn
-	answer []byte    // the part of the response that has been received
-	due    time.Time // the latency of the request is measured from this time
+	response []byte    // the part of the response that has been received
+	due      time.Time // the latency of the request is measured from this time
 }
 
 // runLoad opens perAddr connections without TLS to each address, and keeps them busy for d.
-func (p protocol) load(each int, d time.Duration, addrs ...string) (tally, error) {
-	c, err := p.connect(each, nil, addrs...)
+func (p requestTemplate) runLoad(perAddr int, d time.Duration, addrs ...string) (loadResult, error) {
+	c, err := p.connect(perAddr, nil, addrs...)
 	if err != nil {
-		return tally{}, err
+		return loadResult{}, err
 	}
 	defer c.close()
 	return c.saturate(d)
 }
 
 // connect opens perAddr connections to each address. If config is not nil, it also completes their TLS handshakes.
-func (p protocol) connect(perAddr int, config *tls.Config, addrs ...string) (*client, error) {
+func (p requestTemplate) connect(perAddr int, config *tls.Config, addrs ...string) (*loadClient, error) {
 	poll, err := syscall.EpollCreate1(syscall.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, err
 	}
 	total := perAddr * len(addrs)
-	c := &client{protocol: p, poll: poll, events: make([]syscall.EpollEvent, total)}
+	c := &loadClient{requestTemplate: p, epollFD: poll, events: make([]syscall.EpollEvent, total)}
 	for i := range total {
 		addr := addrs[i%len(addrs)]
 		if err := c.dial(addr, config); err != nil {
@@ -103,8 +107,8 @@ func (p protocol) connect(perAddr int, config *tls.Config, addrs ...string) (*cl
 
 // connectAccepted opens many connections without TLS, and reads the hot SKU's availability on each before it opens the
 // next. A node closes a new connection whose first request it has not read after five seconds.
-func (p protocol) connectAccepted(connections int, addr string) (*client, error) {
-	c, err := shown.connect(0, nil)
+func (p requestTemplate) connectAccepted(connections int, addr string) (*loadClient, error) {
+	c, err := availabilityRequest.connect(0, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +118,7 @@ func (p protocol) connectAccepted(connections int, addr string) (*client, error)
 		if err == nil {
 			err = c.send(c.conns[i], time.Now())
 		}
-		for err == nil && len(c.took) <= i {
+		for err == nil && len(c.latencies) <= i {
 			err = c.receiveReady(func(*conn) error { return nil })
 		}
 	}
@@ -122,12 +126,12 @@ func (p protocol) connectAccepted(connections int, addr string) (*client, error)
 		c.close()
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
-	c.protocol = p
+	c.requestTemplate = p
 	return c, nil
 }
 
 // dial adds one connection.
-func (c *client) dial(addr string, config *tls.Config) error {
+func (c *loadClient) dial(addr string, config *tls.Config) error {
 	to, err := netip.ParseAddrPort(addr)
 	if err != nil {
 		return err
@@ -148,33 +152,33 @@ func (c *client) dial(addr string, config *tls.Config) error {
 	if err != nil {
 		return err
 	}
-	return syscall.EpollCtl(c.poll, syscall.EPOLL_CTL_ADD, fd, &event)
+	return syscall.EpollCtl(c.epollFD, syscall.EPOLL_CTL_ADD, fd, &event)
 }
 
-func (c *client) close() {
+func (c *loadClient) close() {
 	for _, conn := range c.conns {
 		_ = conn.Close() // No request is in flight, or the measurement has failed.
 	}
-	_ = syscall.Close(c.poll)
+	_ = syscall.Close(c.epollFD)
 }
 
 // saturate runs a closed loop for d: each connection sends its next request as soon as it has a response.
-func (c *client) saturate(d time.Duration) (tally, error) {
+func (c *loadClient) saturate(d time.Duration) (loadResult, error) {
 	return c.saturateUntil(func(elapsed time.Duration) bool { return elapsed >= d })
 }
 
 // sendCount runs a closed loop of the given number of requests, which must be at least the number of connections.
-func (c *client) sendCount(requests int) (tally, error) {
-	return c.saturateUntil(func(time.Duration) bool { return len(c.took)+len(c.conns) > requests })
+func (c *loadClient) sendCount(requests int) (loadResult, error) {
+	return c.saturateUntil(func(time.Duration) bool { return len(c.latencies)+len(c.conns) > requests })
 }
 
 // saturateUntil runs a closed loop. It calls done after each response, and stops using the response's connection if
 // done returns true.
-func (c *client) saturateUntil(done func(elapsed time.Duration) bool) (tally, error) {
-	began := c.begin()
+func (c *loadClient) saturateUntil(done func(elapsed time.Duration) bool) (loadResult, error) {
+	began := c.beginRun()
 	for _, conn := range c.conns {
 		if err := c.send(conn, time.Now()); err != nil {
-			return tally{}, err
+			return loadResult{}, err
 		}
 	}
 	busy := len(c.conns)
@@ -188,17 +192,17 @@ func (c *client) saturateUntil(done func(elapsed time.Duration) bool) (tally, er
 	}
 	for busy > 0 {
 		if err := c.receiveReady(sendNext); err != nil {
-			return tally{}, err
+			return loadResult{}, err
 		}
 	}
-	return c.finish(began)
+	return c.finishRun(began)
 }
 
-// pace runs an open loop for d: requests are due at a fixed rate per second, however slowly the server responds.
+// sendAtRate runs an open loop for d: requests are due at a fixed rate per second, however slowly the server responds.
 // Latency is measured from the time when a request was due, so it includes any wait for an idle connection.
 // The connections are used in turn.
-func (c *client) pace(rate int, d time.Duration) (tally, error) {
-	began := c.begin()
+func (c *loadClient) sendAtRate(rate int, d time.Duration) (loadResult, error) {
+	began := c.beginRun()
 	interval := time.Second / time.Duration(rate)
 	total := int(d / interval)
 	idle := slices.Clone(c.conns)
@@ -206,16 +210,16 @@ func (c *client) pace(rate int, d time.Duration) (tally, error) {
 		idle = append(idle, conn)
 		return nil
 	}
-	for sent := 0; len(c.took) < total; {
+	for sent := 0; len(c.latencies) < total; {
 		if sent < total && len(idle) > 0 {
 			due := began.Add(time.Duration(sent) * interval)
 			readable, err := c.readableBefore(due)
 			if err != nil {
-				return tally{}, err
+				return loadResult{}, err
 			}
 			if !readable {
 				if err := c.send(idle[0], due); err != nil {
-					return tally{}, err
+					return loadResult{}, err
 				}
 				idle = idle[1:]
 				sent++
@@ -223,64 +227,64 @@ func (c *client) pace(rate int, d time.Duration) (tally, error) {
 			}
 		}
 		if err := c.receiveReady(release); err != nil {
-			return tally{}, err
+			return loadResult{}, err
 		}
 	}
-	return c.finish(began)
+	return c.finishRun(began)
 }
 
 // readableBefore waits until a connection is readable or the deadline has passed. It uses ppoll, because the timeout
 // of epoll_wait has a resolution of only one millisecond.
-func (c *client) readableBefore(deadline time.Time) (bool, error) {
+func (c *loadClient) readableBefore(deadline time.Time) (bool, error) {
 	for {
 		wait := time.Until(deadline)
 		if wait <= 0 {
 			return false, nil
 		}
 		timeout := unix.NsecToTimespec(wait.Nanoseconds())
-		n, err := unix.Ppoll([]unix.PollFd{{Fd: int32(c.poll), Events: unix.POLLIN}}, &timeout, nil)
+		n, err := unix.Ppoll([]unix.PollFd{{Fd: int32(c.epollFD), Events: unix.POLLIN}}, &timeout, nil)
 		if !errors.Is(err, syscall.EINTR) {
 			return n > 0, err
 		}
 	}
 }
 
-// begin starts a run. The clock provides idempotency keys that no earlier run has used.
-func (c *client) begin() time.Time {
+// beginRun starts a run. The clock provides idempotency keys that no earlier run has used.
+func (c *loadClient) beginRun() time.Time {
 	now := time.Now()
-	c.tally = tally{}
-	c.next = now.UnixNano()
+	c.loadResult = loadResult{}
+	c.nextKey = now.UnixNano()
 	return now
 }
 
-// finish returns the result of a run, or an error if no request succeeded.
-func (c *client) finish(began time.Time) (tally, error) {
-	if c.made == 0 {
-		return tally{}, fmt.Errorf("%w: %s", errAnswer, c.conns[0].answer)
+// finishRun returns the result of a run, or an error if no request succeeded.
+func (c *loadClient) finishRun(began time.Time) (loadResult, error) {
+	if c.accepted == 0 {
+		return loadResult{}, fmt.Errorf("%w: %s", errUnexpectedResponse, c.conns[0].response)
 	}
-	c.lasted = time.Since(began)
-	slices.Sort(c.took)
-	return c.tally, nil
+	c.duration = time.Since(began)
+	slices.Sort(c.latencies)
+	return c.loadResult, nil
 }
 
-func (c *client) send(to *conn, due time.Time) error {
-	request := c.request(to.answer, c.next)
-	c.next += int64(len(c.keys))
-	to.answer = request[:0]
+func (c *loadClient) send(to *conn, due time.Time) error {
+	request := c.render(to.response, c.nextKey)
+	c.nextKey += int64(len(c.keyOffsets))
+	to.response = request[:0]
 	to.due = due
 	return to.Send(request)
 }
 
 // receiveReady waits for readable connections and reads them. It calls completed for each complete response.
-func (c *client) receiveReady(completed func(*conn) error) error {
-	n, err := syscall.EpollWait(c.poll, c.events, int(startPatience.Milliseconds()))
+func (c *loadClient) receiveReady(completed func(*conn) error) error {
+	n, err := syscall.EpollWait(c.epollFD, c.events, int(startTimeout.Milliseconds()))
 	switch {
 	case errors.Is(err, syscall.EINTR):
 		return nil
 	case err != nil:
 		return err
 	case n == 0:
-		return fmt.Errorf("no response within %v", startPatience)
+		return fmt.Errorf("no response within %v", startTimeout)
 	}
 	for _, event := range c.events[:n] {
 		conn := c.conns[event.Fd]
@@ -296,29 +300,29 @@ func (c *client) receiveReady(completed func(*conn) error) error {
 }
 
 // receive reads the available data from a connection, and reports whether the response is complete.
-func (c *client) receive(from *conn) (done bool, err error) {
-	before := len(from.answer)
-	from.answer, err = from.Receive(from.answer)
+func (c *loadClient) receive(from *conn) (done bool, err error) {
+	before := len(from.response)
+	from.response, err = from.Receive(from.response)
 	if err != nil {
 		return false, fmt.Errorf("read a response: %w", err)
 	}
-	if len(from.answer) == before { // TLS has no new plaintext.
+	if len(from.response) == before { // TLS has no new plaintext.
 		return false, nil
 	}
-	done, made := c.reply(from.answer)
+	done, accepted := c.parseResponse(from.response)
 	if !done {
 		return false, nil
 	}
 	latency := time.Since(from.due)
-	c.took = append(c.took, latency)
+	c.latencies = append(c.latencies, latency)
 	switch {
-	case made > 0:
-		c.made += made
-	case bytes.HasPrefix(from.answer, []byte("HTTP/1.1 409")):
+	case accepted > 0:
+		c.accepted += accepted
+	case bytes.HasPrefix(from.response, []byte("HTTP/1.1 409")):
 		c.rejected++
-	case bytes.HasPrefix(from.answer, []byte("HTTP/1.1 503")):
-		c.unavailable = append(c.unavailable, latency)
-	case bytes.HasPrefix(from.answer, []byte("HTTP/1.1 504")):
+	case bytes.HasPrefix(from.response, []byte("HTTP/1.1 503")):
+		c.unavailableLatencies = append(c.unavailableLatencies, latency)
+	case bytes.HasPrefix(from.response, []byte("HTTP/1.1 504")):
 		c.unknown++
 	}
 	return true, nil

@@ -17,15 +17,15 @@ type etcdTxn struct {
 }
 
 func openEtcd(_ context.Context, s *Servers) (Peer, error) {
-	db, err := clientv3.New(clientv3.Config{Endpoints: s.EtcdURLs, DialTimeout: startPatience, Logger: zap.NewNop()})
+	db, err := clientv3.New(clientv3.Config{Endpoints: s.EtcdURLs, DialTimeout: startTimeout, Logger: zap.NewNop()})
 	if err != nil {
 		return nil, err
 	}
 	return &etcdTxn{db}, nil
 }
 
-// Stock implements Peer.
-func (p *etcdTxn) Stock(ctx context.Context, units int) error {
+// ResetStock implements Peer.
+func (p *etcdTxn) ResetStock(ctx context.Context, units int) error {
 	if _, err := p.db.Delete(ctx, "", clientv3.WithPrefix()); err != nil {
 		return err
 	}
@@ -34,31 +34,31 @@ func (p *etcdTxn) Stock(ctx context.Context, units int) error {
 }
 
 // etcdMaxAttempts limits the attempts of a transaction that conflicts with others.
-const etcdTries = 500
+const etcdMaxAttempts = 500
 
 // Reserve implements Peer.
 func (p *etcdTxn) Reserve(ctx context.Context, order string) (Outcome, error) {
 	key := "order:" + order
-	for range etcdTries {
+	for range etcdMaxAttempts {
 		got, err := p.db.Get(ctx, "stock")
 		if err != nil {
 			return 0, err
 		}
 		if len(got.Kvs) != 1 {
-			return 0, errAnswer
+			return 0, errUnexpectedResponse
 		}
-		left, err := number(string(got.Kvs[0].Value))
+		available, err := parseCount(string(got.Kvs[0].Value))
 		if err != nil {
 			return 0, err
 		}
-		if left < 1 {
-			return p.again(ctx, key)
+		if available < 1 {
+			return p.outcomeWhenOutOfStock(ctx, key)
 		}
 		stockUnchanged := clientv3.Compare(clientv3.ModRevision("stock"), "=", got.Kvs[0].ModRevision)
 		orderIsNew := clientv3.Compare(clientv3.CreateRevision(key), "=", 0)
 		res, err := p.db.Txn(ctx).
 			If(stockUnchanged, orderIsNew).
-			Then(clientv3.OpPut("stock", strconv.Itoa(left-1)), clientv3.OpPut(key, "1")).
+			Then(clientv3.OpPut("stock", strconv.Itoa(available-1)), clientv3.OpPut(key, "1")).
 			Else(clientv3.OpGet(key)).Commit()
 		switch {
 		case err != nil:
@@ -77,7 +77,7 @@ func (p *etcdTxn) Reserve(ctx context.Context, order string) (Outcome, error) {
 
 // outcomeWhenOutOfStock returns Sold if an earlier attempt has already reserved a unit for the order, and SoldOut
 // otherwise.
-func (p *etcdTxn) again(ctx context.Context, key string) (Outcome, error) {
+func (p *etcdTxn) outcomeWhenOutOfStock(ctx context.Context, key string) (Outcome, error) {
 	got, err := p.db.Get(ctx, key)
 	if err != nil || len(got.Kvs) > 0 {
 		return Sold, err
@@ -85,13 +85,13 @@ func (p *etcdTxn) again(ctx context.Context, key string) (Outcome, error) {
 	return SoldOut, nil
 }
 
-// Count implements Peer.
-func (p *etcdTxn) Count(ctx context.Context) (c Count, err error) {
+// ReadState implements Peer.
+func (p *etcdTxn) ReadState(ctx context.Context) (c StockState, err error) {
 	got, err := p.db.Get(ctx, "stock")
 	if err != nil || len(got.Kvs) != 1 {
 		return c, err
 	}
-	c.Left, err = number(string(got.Kvs[0].Value))
+	c.Available, err = parseCount(string(got.Kvs[0].Value))
 	if err != nil {
 		return c, err
 	}

@@ -13,24 +13,24 @@ import (
 )
 
 // machineCounts lists the cluster sizes to measure. The first size is the baseline for the others.
-var sizes = []int{3, 6, 9}
+var machineCounts = []int{3, 6, 9}
 
 // workload describes the requests of a measurement, and the stock that they need.
-type demand struct {
+type workload struct {
 	name string
-	protocol
+	requestTemplate
 	stock *catalog // nil for the hot SKU
 	lines int      // The lines in each reservation. Each line has one unit.
 	// The connections per machine. They must saturate the machine without making requests miss their deadline.
-	buyers int
+	connectionsPerMachine int
 }
 
-func newDemand(name string, stock *catalog, lines, buyers int) demand {
-	return demand{name: name, protocol: stock.reserve(lines), stock: stock, lines: lines, buyers: buyers}
+func newWorkload(name string, stock *catalog, lines, buyers int) workload {
+	return workload{name: name, requestTemplate: stock.reserveTemplate(lines), stock: stock, lines: lines, connectionsPerMachine: buyers}
 }
 
 // prefix returns the common prefix of the workload's SKUs.
-func (d demand) prefix() string {
+func (d workload) prefix() string {
 	if d.stock == nil {
 		return "demo"
 	}
@@ -38,12 +38,12 @@ func (d demand) prefix() string {
 }
 
 var (
-	hotDemand     = demand{name: "hot SKU", protocol: reserve, lines: 1, buyers: 128}
-	catalogDemand = newDemand("catalog", ordinaryCatalog, 1, 96)
-	cartDemand    = newDemand("three-SKU carts", ordinaryCatalog, 3, 48)
-	zipfDemand    = newDemand("Zipf catalog", zipfCatalog, 1, 96)
+	hotWorkload     = workload{name: "hot SKU", requestTemplate: reserveRequest, lines: 1, connectionsPerMachine: 128}
+	catalogWorkload = newWorkload("catalog", ordinaryCatalog, 1, 96)
+	cartWorkload    = newWorkload("three-SKU carts", ordinaryCatalog, 3, 48)
+	zipfWorkload    = newWorkload("Zipf catalog", zipfCatalog, 1, 96)
 
-	demands = []demand{hotDemand, catalogDemand, cartDemand, zipfDemand}
+	workloads = []workload{hotWorkload, catalogWorkload, cartWorkload, zipfWorkload}
 )
 
 // layout describes the build, the size and the number of active shards of a measured cluster.
@@ -61,7 +61,7 @@ func (l layout) activeShards() int {
 	return 1
 }
 
-func (l layout) shards() string {
+func (l layout) describeShards() string {
 	if l.sharded {
 		return "one active shard per machine"
 	}
@@ -69,30 +69,30 @@ func (l layout) shards() string {
 }
 
 func (l layout) String() string {
-	return fmt.Sprintf("%s%d machines, %s", l.label, l.nodes, l.shards())
+	return fmt.Sprintf("%s%d machines, %s", l.label, l.nodes, l.describeShards())
 }
 
 // trial identifies one workload on one cluster layout.
 type trial struct {
 	layout
-	demand string
+	workloadName string
 }
 
 // trialResults contains the results of a trial in each round.
-type yield struct {
-	sales     sample // reservations per second
-	rejected  sample // percentage of responses with status 409
-	failed    sample // number of other errors
-	transfers sample // between shards, per reservation
+type trialResults struct {
+	throughput samples // reservations per second
+	rejected   samples // percentage of responses with status 409
+	failed     samples // number of other errors
+	transfers  samples // between shards, per reservation
 
 	// The remaining fields are shares of the machines' CPU quota.
-	used, busiest sample // the average of all machines, and the busiest machine
-	idle          sample // the same cluster without requests
-	history       sample // writing the sales history after the run
+	used, busiest samples // the average of all machines, and the busiest machine
+	idle          samples // the same cluster without requests
+	history       samples // writing the sales history after the run
 }
 
 // scalingResults contains the results of all trials.
-type growth map[trial]*yield
+type scalingResults map[trial]*trialResults
 
 // TestGrowth measures how throughput scales with the number of machines, for docs/performance.md. It verifies the
 // stock after each load. The results are valid only on an otherwise idle machine with at least two cores.
@@ -104,17 +104,17 @@ func TestGrowth(t *testing.T) {
 	// Catch signals, including SIGPIPE from a closed output, so that the control groups are always removed.
 	stopped, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	defer stop()
-	b := newBench(t)
+	b := newBenchmark(t)
 	t.Run("sizes", func(t *testing.T) {
-		(&bench{t, &table{}, b.programs, b.builds, b.certs}).clusterSizes(stopped, picture)
+		(&benchmark{t, &resultTable{}, b.programDir, b.builds, b.certs}).measureClusterSizes(stopped, picture)
 	})
 	t.Run("minute", func(t *testing.T) {
-		(&bench{t, &table{}, b.programs, b.builds, b.certs}).longSale(stopped)
+		(&benchmark{t, &resultTable{}, b.programDir, b.builds, b.certs}).measureLongSale(stopped)
 	})
 }
 
 // forEachLayout starts a new cluster for each layout in each round, and calls measure with it.
-func (b *bench) forEachLayout(stopped context.Context, layouts []layout, measure func(layout, *machines)) {
+func (b *benchmark) forEachLayout(stopped context.Context, layouts []layout, measure func(layout, *limitedCluster)) {
 	began := time.Now()
 	layouts = slices.Clone(layouts)
 	for round := range rounds {
@@ -122,7 +122,7 @@ func (b *bench) forEachLayout(stopped context.Context, layouts []layout, measure
 			b.must(stopped.Err())
 			fmt.Printf("%v, round %d of %d, cluster %d of %d: %v\n",
 				time.Since(began).Round(time.Second), round+1, rounds, i+1, len(layouts), l)
-			m := b.startMachines(l)
+			m := b.startLimitedCluster(l)
 			measure(l, m)
 			m.close()
 		}
@@ -132,42 +132,42 @@ func (b *bench) forEachLayout(stopped context.Context, layouts []layout, measure
 
 // largestLayouts returns the largest cluster with one active shard for each build, the BEFORE build first. The last
 // element is the largest cluster of this build with one active shard per machine.
-func (b *bench) largestLayouts() []layout {
-	nodes := slices.Max(sizes)
+func (b *benchmark) largestLayouts() []layout {
+	nodes := slices.Max(machineCounts)
 	var layouts []layout
-	for _, of := range slices.Backward(b.builds) {
-		layouts = append(layouts, layout{of, nodes, false})
+	for _, binary := range slices.Backward(b.builds) {
+		layouts = append(layouts, layout{binary, nodes, false})
 	}
 	return append(layouts, layout{b.builds[0], nodes, true})
 }
 
-// clusterSizes runs each workload briefly on clusters of all sizes, and draws the results.
-func (b *bench) clusterSizes(stopped context.Context, picture string) {
+// measureClusterSizes runs each workload briefly on clusters of all sizes, and draws the results.
+func (b *benchmark) measureClusterSizes(stopped context.Context, picture string) {
 	// Clusters whose ratios have targets are measured close together.
 	layouts := b.largestLayouts()
-	for _, nodes := range sizes[:len(sizes)-1] {
+	for _, nodes := range machineCounts[:len(machineCounts)-1] {
 		layouts = append(layouts, layout{b.builds[0], nodes, true}, layout{b.builds[0], nodes, false})
 	}
-	all := make(growth)
+	all := make(scalingResults)
 	b.forEachLayout(stopped, layouts, all.measure)
-	b.noteGrowthRatios(all)
-	b.print()
-	fmt.Println(all.table(layouts))
-	b.must(os.WriteFile(picture, []byte(all.picture(b.builds[0])), 0o644))
+	b.recordScalingRatios(all)
+	b.printResults()
+	fmt.Println(all.markdownTable(layouts))
+	b.must(os.WriteFile(picture, []byte(all.drawChart(b.builds[0])), 0o644))
 	fmt.Println("wrote the chart to", picture)
 }
 
 // measure runs each workload once on a cluster.
-func (g growth) measure(l layout, m *machines) {
-	idle := m.rest()
-	for _, d := range demands {
-		run, history := m.measure(d, each)
+func (g scalingResults) measure(l layout, m *limitedCluster) {
+	idle := m.measureIdleQuota()
+	for _, d := range workloads {
+		run, history := m.measure(d, measurementDuration)
 		y := g[trial{l, d.name}]
 		if y == nil {
-			y = new(yield)
+			y = new(trialResults)
 			g[trial{l, d.name}] = y
 		}
-		y.sales = append(y.sales, run.rate())
+		y.throughput = append(y.throughput, run.rate())
 		y.rejected = append(y.rejected, run.rejectedPercent())
 		y.failed = append(y.failed, float64(run.failed()))
 		y.transfers = append(y.transfers, run.transfers)
@@ -178,33 +178,33 @@ func (g growth) measure(l layout, m *machines) {
 	}
 }
 
-// noteGrowthRatios records the ratios between layouts. Each ratio is of two figures from the same round.
-func (b *bench) noteGrowthRatios(g growth) {
+// recordScalingRatios records the ratios between layouts. Each ratio is of two figures from the same round.
+func (b *benchmark) recordScalingRatios(g scalingResults) {
 	compare := func(l, baseline layout, targets map[string]target) {
-		for _, d := range demands {
-			for round, sales := range g[trial{l, d.name}].sales {
-				ratio := sales / g[trial{baseline, d.name}].sales[round]
-				b.note(targets[d.name], ratio, "%s: (%v) ÷ (%v)", d.name, l, baseline)
+		for _, d := range workloads {
+			for round, sales := range g[trial{l, d.name}].throughput {
+				ratio := sales / g[trial{baseline, d.name}].throughput[round]
+				b.record(targets[d.name], ratio, "%s: (%v) ÷ (%v)", d.name, l, baseline)
 			}
 		}
 	}
-	ours, smallest, largest := b.builds[0], slices.Min(sizes), slices.Max(sizes)
+	ours, smallest, largest := b.builds[0], slices.Min(machineCounts), slices.Max(machineCounts)
 	sharded, single := layout{ours, largest, true}, layout{ours, largest, false}
 	for _, before := range b.builds[1:] {
 		baseline := layout{before, largest, false}
-		compare(sharded, baseline, map[string]target{catalogDemand.name: atLeast(1.4), cartDemand.name: atLeast(1.3)})
-		compare(single, baseline, map[string]target{catalogDemand.name: atLeast(1.4)})
+		compare(sharded, baseline, map[string]target{catalogWorkload.name: atLeast(1.4), cartWorkload.name: atLeast(1.3)})
+		compare(single, baseline, map[string]target{catalogWorkload.name: atLeast(1.4)})
 	}
 	compare(sharded, layout{ours, smallest, true},
-		map[string]target{catalogDemand.name: atLeast(2.5), cartDemand.name: atLeast(2.2)})
+		map[string]target{catalogWorkload.name: atLeast(2.5), cartWorkload.name: atLeast(2.2)})
 	compare(single, layout{ours, smallest, false}, nil)
-	for _, nodes := range sizes {
+	for _, nodes := range machineCounts {
 		compare(layout{ours, nodes, true}, layout{ours, nodes, false}, nil)
 	}
 }
 
 // markdownTable formats the results of the layouts as a Markdown table.
-func (g growth) table(layouts []layout) string {
+func (g scalingResults) markdownTable(layouts []layout) string {
 	layouts = slices.SortedFunc(slices.Values(layouts), func(a, b layout) int {
 		return strings.Compare(fmt.Sprint(a.label, a.sharded, a.nodes), fmt.Sprint(b.label, b.sharded, b.nodes))
 	})
@@ -212,11 +212,11 @@ func (g growth) table(layouts []layout) string {
 	text.WriteString("| workload | cluster | reservations/s | rejected with 409, % | 503, 504 and other errors |")
 	text.WriteString(" transfers per reservation | CPU: mean; busiest | idle CPU | history CPU |\n")
 	text.WriteString("|---|---|---|---|---|---|---|---|---|\n")
-	for _, d := range demands {
+	for _, d := range workloads {
 		for _, l := range layouts {
 			y := g[trial{l, d.name}]
 			fmt.Fprintf(&text, "| %s | %v | %s | %s | %s | %.2f | %.0f%%; %.0f%% | %.0f%% | %.0f%% |\n",
-				d.name, l, y.sales, y.rejected, y.failed, y.transfers.median(),
+				d.name, l, y.throughput, y.rejected, y.failed, y.transfers.median(),
 				100*y.used.median(), 100*y.busiest.median(), 100*y.idle.median(), 100*y.history.median())
 		}
 	}
@@ -230,31 +230,31 @@ const (
 	longSaleUnits = 150
 )
 
-// longSale runs three-SKU carts on the largest clusters for long enough to include the cost of the sales history.
-func (b *bench) longSale(stopped context.Context) {
-	stock := uniformCatalog(ordinaryCatalog.prefix, catalogue, longSaleUnits)
-	d := newDemand(cartDemand.name, stock, cartDemand.lines, cartDemand.buyers)
+// measureLongSale runs three-SKU carts on the largest clusters for long enough to include the cost of the sales history.
+func (b *benchmark) measureLongSale(stopped context.Context) {
+	stock := uniformCatalog(ordinaryCatalog.prefix, catalogSKUs, longSaleUnits)
+	d := newWorkload(cartWorkload.name, stock, cartWorkload.lines, cartWorkload.connectionsPerMachine)
 	layouts := b.largestLayouts()
-	rates := make(map[layout]sample)
-	b.forEachLayout(stopped, layouts, func(l layout, m *machines) {
-		short, _ := m.measure(d, each)
+	rates := make(map[layout]samples)
+	b.forEachLayout(stopped, layouts, func(l layout, m *limitedCluster) {
+		short, _ := m.measure(d, measurementDuration)
 		long, history := m.measure(d, longSaleDuration)
 		// The history that is still unwritten at the end of the run would have taken CPU time from the sale.
 		chargedRate := long.rate() / (1 + history)
 		rates[l] = append(rates[l], chargedRate)
 		name := fmt.Sprintf("%s for %v, %v", d.name, longSaleDuration, l)
-		b.noteOutcomes(name, long.tally)
-		b.note(none, long.rate()/short.rate(), "%s: throughput ÷ a run of %v", name, each)
-		b.note(none, long.elections, "%s: elections", name)
-		b.note(none, 100*history, "%s: CPU time for the remaining history, %% of the run's quota", name)
-		b.note(none, chargedRate, "%s: reservations/s, including the remaining history", name)
+		b.recordOutcomes(name, long.loadResult)
+		b.record(noTarget, long.rate()/short.rate(), "%s: throughput ÷ a run of %v", name, measurementDuration)
+		b.record(noTarget, long.elections, "%s: elections", name)
+		b.record(noTarget, 100*history, "%s: CPU time for the remaining history, %% of the run's quota", name)
+		b.record(noTarget, chargedRate, "%s: reservations/s, including the remaining history", name)
 	})
 	sharded := layouts[len(layouts)-1]
 	for _, baseline := range layouts[:len(layouts)-1] {
 		for round, rate := range rates[sharded] {
-			b.note(none, rate/rates[baseline][round], "%s for %v, including the remaining history: (%v) ÷ (%v)",
+			b.record(noTarget, rate/rates[baseline][round], "%s for %v, including the remaining history: (%v) ÷ (%v)",
 				d.name, longSaleDuration, sharded, baseline)
 		}
 	}
-	b.print()
+	b.printResults()
 }

@@ -13,8 +13,8 @@ import (
 // hotUnits is more stock than any benchmark reserves.
 const hotUnits = 1_000_000_000
 
-// hot compares every build with Redis and Valkey, with and without TLS.
-func (b *bench) hot() {
+// compareHotSKU compares every build with Redis and Valkey, with and without TLS.
+func (b *benchmark) compareHotSKU() {
 	clusters := b.clusterPairs()
 	peers := map[transport][]*system{withTLS: b.peerSystems(withTLS), withoutTLS: b.peerSystems(withoutTLS)}
 	systems := slices.Concat(clusters.systems(), peers[withTLS], peers[withoutTLS])
@@ -22,63 +22,63 @@ func (b *bench) hot() {
 	defer stop()
 	b.warmUpAll(systems...)
 	targets := map[transport][]target{withTLS: {atLeast(2.2), atLeast(2)}, withoutTLS: {atLeast(2.1), atLeast(2.1)}}
-	for i, n := range connections {
-		results := b.throughputs(n, systems)
-		for _, over := range transports {
-			faster := max(results[peers[over][0]].rate(), results[peers[over][1]].rate())
+	for i, n := range connectionCounts {
+		results := b.measureThroughputs(n, systems)
+		for _, transportKind := range transports {
+			faster := max(results[peers[transportKind][0]].rate(), results[peers[transportKind][1]].rate())
 			for _, pair := range clusters {
-				ours := pair[over]
-				b.note(targets[over][i], results[ours].rate()/faster,
-					"%s ÷ the faster of Redis and Valkey %s, %d connections", ours.name, over, n)
+				ours := pair[transportKind]
+				b.record(targets[transportKind][i], results[ours].rate()/faster,
+					"%s ÷ the faster of Redis and Valkey %s, %d connections", ours.name, transportKind, n)
 			}
 		}
-		b.noteClusterRatios(n, clusters, results)
-		b.noteThroughputs(n, systems, results)
+		b.recordClusterRatios(n, clusters, results)
+		b.recordThroughputs(n, systems, results)
 	}
 }
 
 // TestTLS is a short version of the part "hot" for use while tuning. It has no peers, and uses the same clusters
 // for all rounds. If TARGETS_PROFILE names a directory, it also writes CPU profiles there.
 func TestTLS(t *testing.T) {
-	b := newBench(t)
+	b := newBenchmark(t)
 	clusters := b.clusterPairs()
 	systems := clusters.systems()
 	stop := b.startAll(systems...)
 	defer stop()
 	b.warmUpAll(systems...)
 	for range rounds {
-		for _, n := range connections {
-			results := b.throughputs(n, systems)
-			b.noteClusterRatios(n, clusters, results)
-			b.noteThroughputs(n, systems, results)
+		for _, n := range connectionCounts {
+			results := b.measureThroughputs(n, systems)
+			b.recordClusterRatios(n, clusters, results)
+			b.recordThroughputs(n, systems, results)
 		}
 	}
-	b.print()
+	b.printResults()
 	if dir := os.Getenv("TARGETS_PROFILE"); dir != "" {
 		b.must(os.MkdirAll(dir, 0o755))
-		for _, over := range transports {
-			name := strings.ToLower(strings.ReplaceAll(string(over), " ", "-"))
-			b.profile(clusters[0][over], filepath.Join(dir, name+".pprof"))
+		for _, transportKind := range transports {
+			name := strings.ToLower(strings.ReplaceAll(string(transportKind), " ", "-"))
+			b.writeCPUProfile(clusters[0][transportKind], filepath.Join(dir, name+".pprof"))
 		}
 	}
 }
 
-// socketLimit compares this build with a server that only reads and writes its sockets.
-func (b *bench) socketLimit() {
+// compareWithSocketServer compares this build with a server that only reads and writes its sockets.
+func (b *benchmark) compareWithSocketServer() {
 	var systems []*system
-	for _, over := range transports {
-		systems = append(systems, b.stockadeSystem(b.builds[0], over), b.socketSystem(over))
+	for _, transportKind := range transports {
+		systems = append(systems, b.stockadeSystem(b.builds[0], transportKind), b.socketSystem(transportKind))
 	}
 	stop := b.startAll(systems...)
 	defer stop()
 	b.warmUpAll(systems...)
-	for _, n := range connections {
-		results := b.throughputs(n, systems)
+	for _, n := range connectionCounts {
+		results := b.measureThroughputs(n, systems)
 		for pair := range slices.Chunk(systems, 2) {
 			ours, limit := pair[0], pair[1]
-			b.note(none, results[ours].rate()/results[limit].rate(),
+			b.record(noTarget, results[ours].rate()/results[limit].rate(),
 				"%s ÷ %s, %d connections", ours.name, limit.name, n)
-			b.note(none, results[limit].rate(), "%s: responses/s, %d connections", limit.name, n)
+			b.record(noTarget, results[limit].rate(), "%s: responses/s, %d connections", limit.name, n)
 		}
 	}
 }
@@ -86,12 +86,12 @@ func (b *bench) socketLimit() {
 // clusterPairs has a cluster with TLS and a cluster without TLS for each build, in the order of the builds.
 type clusterPairs []map[transport]*system
 
-func (b *bench) clusterPairs() clusterPairs {
+func (b *benchmark) clusterPairs() clusterPairs {
 	var pairs clusterPairs
-	for _, of := range b.builds {
+	for _, binary := range b.builds {
 		pairs = append(pairs, map[transport]*system{
-			withTLS:    b.stockadeSystem(of, withTLS),
-			withoutTLS: b.stockadeSystem(of, withoutTLS),
+			withTLS:    b.stockadeSystem(binary, withTLS),
+			withoutTLS: b.stockadeSystem(binary, withoutTLS),
 		})
 	}
 	return pairs
@@ -120,11 +120,11 @@ func (t *throughput) perReservation(cpu time.Duration) float64 {
 	return cpu.Seconds() * 1e6 / float64(t.reservations)
 }
 
-// throughputs interleaves systems at full load. The connections stay open between turns, so neither the rates
+// measureThroughputs interleaves systems at full load. The connections stay open between turns, so neither the rates
 // nor the CPU times include handshakes.
-func (b *bench) throughputs(connections int, systems []*system) map[*system]*throughput {
+func (b *benchmark) measureThroughputs(connections int, systems []*system) map[*system]*throughput {
 	results := make(map[*system]*throughput)
-	var loads []load
+	var loads []measurement
 	for _, s := range systems {
 		c := b.connect(s, connections)
 		defer c.close()
@@ -137,42 +137,42 @@ func (b *bench) throughputs(connections int, systems []*system) map[*system]*thr
 			b.must(err)
 			result.receiverCPU += b.cpuTime(s.processes[0]) - receiverBefore
 			result.totalCPU += b.cpuTime(s.processes...) - totalBefore
-			result.reservations += run.made
-			result.elapsed += run.lasted
+			result.reservations += run.accepted
+			result.elapsed += run.duration
 			return run.rate()
 		})
 	}
-	b.inTurns(loads...)
+	b.interleave(loads...)
 	return results
 }
 
-// noteClusterRatios records what TLS costs each build, and how this build compares with the BEFORE build.
-func (b *bench) noteClusterRatios(connections int, clusters clusterPairs, results map[*system]*throughput) {
+// recordClusterRatios records what TLS costs each build, and how this build compares with the BEFORE build.
+func (b *benchmark) recordClusterRatios(connections int, clusters clusterPairs, results map[*system]*throughput) {
 	for _, pair := range clusters {
 		name := pair[withTLS].name
 		secure, plain := results[pair[withTLS]], results[pair[withoutTLS]]
-		b.note(atLeast(0.75), secure.rate()/plain.rate(),
+		b.record(atLeast(0.75), secure.rate()/plain.rate(),
 			"%s ÷ without TLS: throughput, %d connections", name, connections)
-		b.note(atMost(1.3), secure.perReservation(secure.totalCPU)/plain.perReservation(plain.totalCPU),
+		b.record(atMost(1.3), secure.perReservation(secure.totalCPU)/plain.perReservation(plain.totalCPU),
 			"%s ÷ without TLS: CPU time on all servers, %d connections", name, connections)
 	}
 	for _, before := range clusters[1:] {
-		for _, over := range transports {
-			ours := clusters[0][over]
-			b.note(none, results[ours].rate()/results[before[over]].rate(),
+		for _, transportKind := range transports {
+			ours := clusters[0][transportKind]
+			b.record(noTarget, results[ours].rate()/results[before[transportKind]].rate(),
 				"%s ÷ the BEFORE build: throughput, %d connections", ours.name, connections)
 		}
 	}
 }
 
-// noteThroughputs records the absolute figures of each system.
-func (b *bench) noteThroughputs(connections int, systems []*system, results map[*system]*throughput) {
+// recordThroughputs records the absolute figures of each system.
+func (b *benchmark) recordThroughputs(connections int, systems []*system, results map[*system]*throughput) {
 	for _, s := range systems {
 		r := results[s]
-		b.note(none, r.rate(), "%s: reservations/s, %d connections", s.name, connections)
-		b.note(none, r.perReservation(r.totalCPU),
+		b.record(noTarget, r.rate(), "%s: reservations/s, %d connections", s.name, connections)
+		b.record(noTarget, r.perReservation(r.totalCPU),
 			"%s: CPU µs per reservation on all servers, %d connections", s.name, connections)
-		b.note(none, r.perReservation(r.receiverCPU),
+		b.record(noTarget, r.perReservation(r.receiverCPU),
 			"%s: CPU µs per reservation on the receiving server, %d connections", s.name, connections)
 	}
 }
@@ -180,9 +180,9 @@ func (b *bench) noteThroughputs(connections int, systems []*system, results map[
 // profileSeconds is the duration of a CPU profile.
 const profileSeconds = 5
 
-// profile writes a CPU profile of the node that receives the requests, at full load.
-func (b *bench) profile(s *system, path string) {
-	c := b.connect(s, connections[0])
+// writeCPUProfile writes a CPU profile of the node that receives the requests, at full load.
+func (b *benchmark) writeCPUProfile(s *system, path string) {
+	c := b.connect(s, connectionCounts[0])
 	defer c.close()
 	loaded := make(chan error, 1)
 	go func() {

@@ -11,52 +11,52 @@ var fixedRates = []int{2000, 6000}
 // latencyConnections limits the requests in flight at a fixed rate.
 const latencyConnections = 256
 
-// latency measures every build, Redis and Valkey with TLS: at fixed rates, and with a single client.
-func (b *bench) latency() {
+// measureLatency measures every build, Redis and Valkey with TLS: at fixed rates, and with a single client.
+func (b *benchmark) measureLatency() {
 	var systems []*system
-	for _, of := range b.builds {
-		systems = append(systems, b.stockadeSystem(of, withTLS))
+	for _, binary := range b.builds {
+		systems = append(systems, b.stockadeSystem(binary, withTLS))
 	}
 	systems = append(systems, b.peerSystems(withTLS)...)
 	stop := b.startAll(systems...)
 	defer stop()
 	b.warmUpAll(systems...)
 	for _, rate := range fixedRates {
-		b.latencyAt(rate, systems)
+		b.measureLatencyAtRate(rate, systems)
 	}
-	b.singleClient(systems[:len(b.builds)])
+	b.measureSingleClientLatency(systems[:len(b.builds)])
 }
 
-// latencyAt interleaves systems at a fixed rate. Percentiles are taken over all turns of a system.
-func (b *bench) latencyAt(rate int, systems []*system) {
+// measureLatencyAtRate interleaves systems at a fixed rate. Percentiles are taken over all turns of a system.
+func (b *benchmark) measureLatencyAtRate(rate int, systems []*system) {
 	latencies := make([][]time.Duration, len(systems))
-	var loads []load
+	var loads []measurement
 	for i, s := range systems {
 		c := b.connect(s, latencyConnections)
 		defer c.close()
 		loads = append(loads, func(d time.Duration) float64 {
-			run, err := c.pace(rate, d)
+			run, err := c.sendAtRate(rate, d)
 			b.must(err)
-			if run.made != len(run.took) { // Fast rejections would improve the percentiles.
-				b.Errorf("%s at %d/s: %d of %d requests succeeded, expected all", s.name, rate, run.made, len(run.took))
+			if run.accepted != len(run.latencies) { // Fast rejections would improve the percentiles.
+				b.Errorf("%s at %d/s: %d of %d requests succeeded, expected all", s.name, rate, run.accepted, len(run.latencies))
 			}
-			latencies[i] = append(latencies[i], run.took...)
+			latencies[i] = append(latencies[i], run.latencies...)
 			return run.rate()
 		})
 	}
-	b.inTurns(loads...)
+	b.interleave(loads...)
 	for i, s := range systems {
 		slices.Sort(latencies[i])
 		for _, percent := range []float64{50, 99, 99.9} {
 			milliseconds := percentile(latencies[i], percent).Seconds() * 1000
-			b.note(none, milliseconds, "%s: p%v latency at %d/s, ms", s.name, percent, rate)
+			b.record(noTarget, milliseconds, "%s: p%v latency at %d/s, ms", s.name, percent, rate)
 		}
 	}
 }
 
-// singleClient compares the median latency of one client with the minimum for a replicated write.
-func (b *bench) singleClient(systems []*system) {
-	var loads []load
+// measureSingleClientLatency compares the median latency of one client with the minimum for a replicated write.
+func (b *benchmark) measureSingleClientLatency(systems []*system) {
+	var loads []measurement
 	for _, s := range systems {
 		c := b.connect(s, 1)
 		defer c.close()
@@ -66,12 +66,12 @@ func (b *bench) singleClient(systems []*system) {
 			return run.p50().Seconds()
 		})
 	}
-	loads = append(loads, func(time.Duration) float64 { return (b.sync() + b.roundTrip()).Seconds() })
-	seconds := b.inTurns(loads...)
+	loads = append(loads, func(time.Duration) float64 { return (b.measureFsync() + b.measureRoundTrip()).Seconds() })
+	seconds := b.interleave(loads...)
 	minimum := seconds[len(systems)]
 	for i, s := range systems {
-		b.note(atMost(2), seconds[i]/minimum, "%s: single-client latency ÷ (one fsync + one round trip)", s.name)
-		b.note(none, seconds[i]*1000, "%s: single-client latency, ms", s.name)
+		b.record(atMost(2), seconds[i]/minimum, "%s: single-client latency ÷ (one fsync + one round trip)", s.name)
+		b.record(noTarget, seconds[i]*1000, "%s: single-client latency, ms", s.name)
 	}
-	b.note(none, minimum*1000, "one fsync + one round trip, ms")
+	b.record(noTarget, minimum*1000, "one fsync + one round trip, ms")
 }

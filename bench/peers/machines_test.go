@@ -8,27 +8,27 @@ import (
 )
 
 // limitedCluster is a cluster in which each node runs in its own control group, which simulates a machine.
-type machines struct {
+type limitedCluster struct {
 	*cluster
 	groups   []cgroup
-	promised map[string]promises // by SKU prefix
+	expected map[string]expectedUnits // by SKU prefix
 }
 
 // expectedUnits counts the units of acknowledged reservations, and of requests with an unknown outcome.
-type promises struct{ sure, unknown int }
+type expectedUnits struct{ acknowledged, unknown int }
 
-// startMachines starts a cluster, waits until its leaders have settled, and warms it up. The caller must close it.
-func (b *bench) startMachines(l layout) *machines {
-	m := &machines{cluster: b.cluster(l.build, l.nodes, l.activeShards()), promised: make(map[string]promises)}
+// startLimitedCluster starts a cluster, waits until its leaders have settled, and warms it up. The caller must close it.
+func (b *benchmark) startLimitedCluster(l layout) *limitedCluster {
+	m := &limitedCluster{cluster: b.startCluster(l.build, l.nodes, l.activeShards()), expected: make(map[string]expectedUnits)}
 	b.Cleanup(m.close) // This removes the control groups if the test fails.
-	m.confine()
-	m.settle()
-	m.sell(hotDemand, turn)
+	m.moveNodesToCgroups()
+	m.awaitStableLeaders()
+	m.runWorkload(hotWorkload, turnDuration)
 	m.awaitQuiet()
 	return m
 }
 
-func (m *machines) confine() {
+func (m *limitedCluster) moveNodesToCgroups() {
 	for i, p := range m.processes {
 		g, err := newCgroup(nodeName(i))
 		m.must(err)
@@ -37,7 +37,7 @@ func (m *machines) confine() {
 	}
 }
 
-func (m *machines) close() {
+func (m *limitedCluster) close() {
 	m.kill()
 	for _, g := range m.groups {
 		if err := g.remove(); err != nil {
@@ -49,30 +49,30 @@ func (m *machines) close() {
 
 // runWithCPULimit enforces the CPU quota while f runs. It returns the fraction of the quota that the machines used
 // on average, and that the busiest machine used.
-func (m *machines) limited(f func()) (mean, most float64) {
+func (m *limitedCluster) runWithCPULimit(f func()) (mean, busiest float64) {
 	before := make([]time.Duration, len(m.groups))
 	for i, g := range m.groups {
-		m.must(g.limit(true))
+		m.must(g.setLimited(true))
 		before[i] = m.cpuTime(m.processes[i])
 	}
 	began := time.Now()
 	f()
 	for i, g := range m.groups {
-		part := partOfQuota(m.cpuTime(m.processes[i])-before[i], time.Since(began))
+		part := fractionOfQuota(m.cpuTime(m.processes[i])-before[i], time.Since(began))
 		mean += part / float64(len(m.groups))
-		most = max(most, part)
-		m.must(g.limit(false))
+		busiest = max(busiest, part)
+		m.must(g.setLimited(false))
 	}
-	return mean, most
+	return mean, busiest
 }
 
-func partOfQuota(used, within time.Duration) float64 {
-	return used.Seconds() / (within.Seconds() * quota.Seconds() / period.Seconds())
+func fractionOfQuota(used, within time.Duration) float64 {
+	return used.Seconds() / (within.Seconds() * cpuQuota.Seconds() / cpuPeriod.Seconds())
 }
 
 // recommendedNodes returns the data ports of the nodes that should receive requests. These are all live nodes except
 // the fallback nodes, which a build without that feature never reports.
-func (m *machines) recommendedNodes() []string {
+func (m *limitedCluster) recommendedNodes() []string {
 	var status struct {
 		Nodes []struct {
 			HTTP            string
@@ -94,7 +94,7 @@ func (m *machines) recommendedNodes() []string {
 
 // limitedRun is the result of a workload on machines that are held to their CPU quota.
 type limitedRun struct {
-	tally
+	loadResult
 	receivers     int     // number of nodes that received requests
 	used, busiest float64 // share of the quota that the machines used on average, and that the busiest one used
 	transfers     float64 // between shards, per reservation
@@ -103,46 +103,46 @@ type limitedRun struct {
 
 // runWorkload runs a workload under the CPU quota, and records its reservations for verifyStock. The total number
 // of connections depends on the size of the cluster, not on how many of its nodes receive requests.
-func (m *machines) sell(d demand, duration time.Duration) limitedRun {
+func (m *limitedCluster) runWorkload(d workload, duration time.Duration) limitedRun {
 	const electionsWon = "stockade_shard_elections_won_total"
 	addrs := m.recommendedNodes()
-	c, err := d.connect(d.buyers*len(m.processes)/len(addrs), nil, addrs...)
+	c, err := d.connect(d.connectionsPerMachine*len(m.processes)/len(addrs), nil, addrs...)
 	m.must(err)
 	defer c.close()
 
 	run := limitedRun{receivers: len(addrs)}
-	transfers, elections := m.transfers(), m.metric(electionsWon)
-	run.used, run.busiest = m.limited(func() { run.tally, err = c.saturate(duration) })
+	transfers, elections := m.transferCount(), m.sumMetric(electionsWon)
+	run.used, run.busiest = m.runWithCPULimit(func() { run.loadResult, err = c.saturate(duration) })
 	m.must(err)
-	run.transfers = (m.transfers() - transfers) / float64(run.made)
-	run.elections = m.metric(electionsWon) - elections
+	run.transfers = (m.transferCount() - transfers) / float64(run.accepted)
+	run.elections = m.sumMetric(electionsWon) - elections
 
-	p := m.promised[d.prefix()]
-	p.sure += run.made * d.lines
+	p := m.expected[d.prefix()]
+	p.acknowledged += run.accepted * d.lines
 	p.unknown += run.unknown * d.lines
-	m.promised[d.prefix()] = p
+	m.expected[d.prefix()] = p
 	return run
 }
 
 // measure restocks the cluster, runs a workload, and checks the stock afterward. It also returns the CPU time that
 // the machines then need to write the remaining sales history, as a share of their quota for the run.
-func (m *machines) measure(d demand, duration time.Duration) (run limitedRun, history float64) {
+func (m *limitedCluster) measure(d workload, duration time.Duration) (run limitedRun, history float64) {
 	if d.stock != nil {
-		prepare(d.stock, m.cluster)
+		restockClusters(d.stock, m.cluster)
 	}
-	run = m.sell(d, duration)
-	before := m.processor()
-	m.writeHistory()
-	history = partOfQuota(m.processor()-before, run.lasted) / float64(len(m.processes))
-	m.checkBooks(d.prefix())
+	run = m.runWorkload(d, duration)
+	before := m.totalCPUTime()
+	m.flushSalesHistory()
+	history = fractionOfQuota(m.totalCPUTime()-before, run.duration) / float64(len(m.processes))
+	m.verifyStock(d.prefix())
 	fmt.Printf("  %-15s %6.0f reservations/s on %d nodes, %d rejected, %d failed, %.0f elections, stock balanced\n",
 		d.name, run.rate(), run.receivers, run.rejected, run.failed(), run.elections)
 	return run, history
 }
 
 // measureIdleQuota returns the fraction of their quota that the machines use in a second without requests.
-func (m *machines) rest() float64 {
-	used, _ := m.limited(func() { <-time.After(time.Second) })
+func (m *limitedCluster) measureIdleQuota() float64 {
+	used, _ := m.runWithCPULimit(func() { <-time.After(time.Second) })
 	return used
 }
 
@@ -151,16 +151,16 @@ const auditInterval = 1000
 
 // verifyStock checks that the reserved units of the SKUs with a prefix match the responses. It also runs a stock
 // reconciliation on a sample of these SKUs.
-func (m *machines) checkBooks(prefix string) {
+func (m *limitedCluster) verifyStock(prefix string) {
 	// Retry the check, because units may still be in transit between shards.
 	m.must(m.await(m.Context(), func(ctx context.Context) error {
 		levels, err := m.stockLevels(ctx, prefix)
 		if err != nil || len(levels) == 0 {
-			return errors.Join(err, errAnswer)
+			return errors.Join(err, errUnexpectedResponse)
 		}
-		held := 0
+		reserved := 0
 		for i, level := range levels {
-			held += level.OnHand - level.Available
+			reserved += level.OnHand - level.Available
 			if i%auditInterval != 0 {
 				continue
 			}
@@ -169,9 +169,9 @@ func (m *machines) checkBooks(prefix string) {
 				return errors.Join(err, fmt.Errorf("the audit of %s does not balance", level.SKU))
 			}
 		}
-		if p := m.promised[prefix]; held < p.sure || held > p.sure+p.unknown {
+		if p := m.expected[prefix]; reserved < p.acknowledged || reserved > p.acknowledged+p.unknown {
 			return fmt.Errorf("%d units of %s… are reserved, want the %d acknowledged units and up to %d with an unknown outcome",
-				held, prefix, p.sure, p.unknown)
+				reserved, prefix, p.acknowledged, p.unknown)
 		}
 		return nil
 	}))

@@ -11,49 +11,49 @@ const (
 	idleConnections = 2000
 	// idleRequestRate is low, so that the connections' requests do not enlarge the node's queues.
 	idleRequestRate = 1000
-	// collections is the number of garbage collections before a measurement. Emptying a sync.Pool takes two, and
+	// gcCycles is the number of garbage collections before a measurement. Emptying a sync.Pool takes two, and
 	// each one shrinks a stack by at most half.
-	collections = 4
+	gcCycles = 4
 )
 
-// memory measures the memory that a node of each build needs for an idle connection that has made one reservation.
-func (b *bench) memory() {
+// measureConnectionMemory measures the memory that a node of each build needs for an idle connection that has made one reservation.
+func (b *benchmark) measureConnectionMemory() {
 	systems := b.clusterPairs().systems()
 	stop := b.startAll(systems...)
 	defer stop()
 	for _, s := range systems {
-		b.openIdle(s, connections[0]).close() // The first requests allocate memory that all connections share.
+		b.openIdleConnections(s, connectionCounts[0]).close() // The first requests allocate memory that all connections share.
 		before := b.liveMemory(s.Servers)
-		c := b.openIdle(s, idleConnections)
+		c := b.openIdleConnections(s, idleConnections)
 		growth := b.liveMemory(s.Servers) - before
 		c.close()
-		b.note(none, float64(growth)/idleConnections/1024, "%s: memory per idle connection, KiB", s.name)
+		b.record(noTarget, float64(growth)/idleConnections/1024, "%s: memory per idle connection, KiB", s.name)
 	}
 }
 
-// millionSKUs measures the memory that a node of each build needs for a million newly created SKUs on six active shards.
-func (b *bench) millionSKUs() {
-	stock := uniformCatalog("m-", 1_000_000, catalogueUnits)
+// measureMillionSKUMemory measures the memory that a node of each build needs for a million newly created SKUs on six active shards.
+func (b *benchmark) measureMillionSKUMemory() {
+	stock := uniformCatalog("m-", 1_000_000, catalogUnitsPerSKU)
 	var megabytes []float64
-	for _, of := range b.builds {
-		c := b.cluster(of, 3, defaultShards)
-		c.settle()
-		prepare(stock, c)
+	for _, binary := range b.builds {
+		c := b.startCluster(binary, 3, defaultShards)
+		c.awaitStableLeaders()
+		restockClusters(stock, c)
 		used := float64(b.liveMemory(c.Servers)) / 1e6
 		c.kill()
 		megabytes = append(megabytes, used)
-		b.note(none, used, "%sa million SKUs on six active shards: memory of one node, MB", of.label)
+		b.record(noTarget, used, "%sa million SKUs on six active shards: memory of one node, MB", binary.label)
 	}
 	for _, before := range megabytes[1:] {
-		b.note(atMost(1.5), megabytes[0]/before, "a million SKUs on six active shards: memory ÷ the BEFORE build")
+		b.record(atMost(1.5), megabytes[0]/before, "a million SKUs on six active shards: memory ÷ the BEFORE build")
 	}
 }
 
-// openIdle opens connections and makes one reservation on each.
-func (b *bench) openIdle(s *system, connections int) *client {
-	c, err := s.reserve.connect(connections, s.clientTLS(), s.addr)
+// openIdleConnections opens connections and makes one reservation on each.
+func (b *benchmark) openIdleConnections(s *system, connections int) *loadClient {
+	c, err := s.request.connect(connections, s.clientTLS(), s.addr)
 	b.must(err)
-	_, err = c.pace(idleRequestRate, time.Duration(connections)*time.Second/idleRequestRate)
+	_, err = c.sendAtRate(idleRequestRate, time.Duration(connections)*time.Second/idleRequestRate)
 	b.must(err)
 	return c
 }
@@ -62,9 +62,9 @@ func (b *bench) openIdle(s *system, connections int) *client {
 var memoryInUse = regexp.MustCompile(`(?m)^# (?:HeapAlloc|Stack) = (\d+)`)
 
 // liveMemory returns the bytes of live heap objects and goroutine stacks of the node that receives the requests.
-func (b *bench) liveMemory(s *Servers) int {
+func (b *benchmark) liveMemory(s *Servers) int {
 	var profile []byte
-	for range collections {
+	for range gcCycles {
 		var err error
 		profile, err = s.readAdmin(b.Context(), "/debug/pprof/heap?gc=1&debug=1")
 		b.must(err)

@@ -14,15 +14,15 @@ import (
 )
 
 // pgMaxConns limits the connections of a peer. It equals the largest number of callers in any run.
-const pgConns = 256
+const pgMaxConns = 256
 
 // pgBase implements what all PostgreSQL peers share: one row of stock, and a table of orders.
-type pg struct {
+type pgBase struct {
 	db *pgxpool.Pool
 }
 
 // resetSchemaSQL recreates all tables. Peers that store orders write one row for each.
-const schema = `
+const resetSchemaSQL = `
 DROP TABLE IF EXISTS stock, orders, units CASCADE;
 CREATE TABLE stock (sku text PRIMARY KEY, available int NOT NULL CHECK (available >= 0));
 CREATE TABLE orders (id bigserial PRIMARY KEY, key text NOT NULL UNIQUE, status text NOT NULL, expires timestamptz NOT NULL);
@@ -30,38 +30,38 @@ CREATE INDEX ON orders (expires) WHERE status = 'held';
 CREATE TABLE units (id int PRIMARY KEY, key text UNIQUE);
 CREATE INDEX ON units (id) WHERE key IS NULL;`
 
-func openPG(ctx context.Context, s *Servers) (*pg, error) {
+func openPG(ctx context.Context, s *Servers) (*pgBase, error) {
 	cfg, err := pgxpool.ParseConfig(s.PostgresURL)
 	if err != nil {
 		return nil, err
 	}
-	cfg.MaxConns = pgConns
+	cfg.MaxConns = pgMaxConns
 	db, err := pgxpool.NewWithConfig(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
-	return &pg{db}, nil
+	return &pgBase{db}, nil
 }
 
-// Stock implements Peer.
-func (p *pg) Stock(ctx context.Context, units int) error {
-	if _, err := p.db.Exec(ctx, schema); err != nil {
+// ResetStock implements Peer.
+func (p *pgBase) ResetStock(ctx context.Context, units int) error {
+	if _, err := p.db.Exec(ctx, resetSchemaSQL); err != nil {
 		return err
 	}
 	_, err := p.db.Exec(ctx, `INSERT INTO stock VALUES ('s', $1)`, units)
 	return err
 }
 
-// Count implements Peer.
-func (p *pg) Count(ctx context.Context) (c Count, err error) {
-	if err := p.db.QueryRow(ctx, `SELECT available FROM stock`).Scan(&c.Left); err != nil {
+// ReadState implements Peer.
+func (p *pgBase) ReadState(ctx context.Context) (c StockState, err error) {
+	if err := p.db.QueryRow(ctx, `SELECT available FROM stock`).Scan(&c.Available); err != nil {
 		return c, err
 	}
-	c.Orders, err = p.orders(ctx, `SELECT key FROM orders WHERE status <> 'expired'`)
+	c.Orders, err = p.queryOrders(ctx, `SELECT key FROM orders WHERE status <> 'expired'`)
 	return c, err
 }
 
-func (p *pg) orders(ctx context.Context, query string) (map[string]int, error) {
+func (p *pgBase) queryOrders(ctx context.Context, query string) (map[string]int, error) {
 	rows, err := p.db.Query(ctx, query)
 	if err != nil {
 		return nil, err
@@ -75,15 +75,15 @@ func (p *pg) orders(ctx context.Context, query string) (map[string]int, error) {
 }
 
 // isUniqueViolation reports whether a statement failed because the order already exists.
-func unique(err error) bool {
+func isUniqueViolation(err error) bool {
 	var e *pgconn.PgError
 	return errors.As(err, &e) && e.Code == "23505"
 }
 
 // pgUpdate reserves with a conditional UPDATE, and stores no order.
-type pgUpdate struct{ *pg }
+type pgUpdate struct{ *pgBase }
 
-func openUpdate(ctx context.Context, s *Servers) (Peer, error) {
+func openPGUpdate(ctx context.Context, s *Servers) (Peer, error) {
 	p, err := openPG(ctx, s)
 	return &pgUpdate{p}, err
 }
@@ -100,53 +100,53 @@ func (p *pgUpdate) Reserve(ctx context.Context, _ string) (Outcome, error) {
 	return Sold, nil
 }
 
-// Count implements Peer. Orders are not recorded.
-func (p *pgUpdate) Count(ctx context.Context) (Count, error) {
-	c, err := p.pg.Count(ctx)
+// ReadState implements Peer. Orders are not recorded.
+func (p *pgUpdate) ReadState(ctx context.Context) (StockState, error) {
+	c, err := p.pgBase.ReadState(ctx)
 	c.Orders = nil
 	return c, err
 }
 
 // pgOrder takes a unit and writes the order in one statement.
-type pgOrder struct{ *pg }
+type pgOrder struct{ *pgBase }
 
-func openOrder(ctx context.Context, s *Servers) (Peer, error) {
+func openPGOrder(ctx context.Context, s *Servers) (Peer, error) {
 	p, err := openPG(ctx, s)
 	return &pgOrder{p}, err
 }
 
-const takeWithOrder = `
+const reserveWithOrderSQL = `
 WITH taken AS (UPDATE stock SET available = available - 1 WHERE sku = 's' AND available >= 1 RETURNING 1)
 INSERT INTO orders (key, status, expires) SELECT $1, 'held', now() + interval '10 minutes' FROM taken`
 
 // Reserve implements Peer. If the order already exists, the INSERT fails and the UPDATE is rolled back with it.
 func (p *pgOrder) Reserve(ctx context.Context, order string) (Outcome, error) {
-	return p.take(ctx, order, takeWithOrder, ordered)
+	return p.reserveWithStatement(ctx, order, reserveWithOrderSQL, countOrderSQL)
 }
 
 // countOrderSQL counts the orders that have a given key.
-const ordered = `SELECT count(*) FROM orders WHERE key = $1`
+const countOrderSQL = `SELECT count(*) FROM orders WHERE key = $1`
 
 // reserveWithStatement runs a statement that reserves a unit for an order. The statement must change no row if the
 // SKU is sold out, and must violate a unique constraint if the order already has a unit.
-func (p *pg) take(ctx context.Context, order, statement, served string) (Outcome, error) {
+func (p *pgBase) reserveWithStatement(ctx context.Context, order, statement, countSQL string) (Outcome, error) {
 	tag, err := p.db.Exec(ctx, statement, order)
 	switch {
-	case unique(err):
+	case isUniqueViolation(err):
 		return Sold, nil
 	case err != nil:
 		return 0, err
 	case tag.RowsAffected() > 0:
 		return Sold, nil
 	}
-	return p.again(ctx, order, served)
+	return p.outcomeWhenOutOfStock(ctx, order, countSQL)
 }
 
 // outcomeWhenOutOfStock returns Sold if an earlier attempt has already reserved a unit for the order, and SoldOut
 // otherwise.
-func (p *pg) again(ctx context.Context, order, served string) (Outcome, error) {
+func (p *pgBase) outcomeWhenOutOfStock(ctx context.Context, order, countSQL string) (Outcome, error) {
 	var n int
-	if err := p.db.QueryRow(ctx, served, order).Scan(&n); err != nil {
+	if err := p.db.QueryRow(ctx, countSQL, order).Scan(&n); err != nil {
 		return 0, err
 	}
 	if n > 0 {
@@ -156,9 +156,9 @@ func (p *pg) again(ctx context.Context, order, served string) (Outcome, error) {
 }
 
 // pgForUpdate locks the stock row with SELECT FOR UPDATE, and then writes the stock and the order.
-type pgForUpdate struct{ *pg }
+type pgForUpdate struct{ *pgBase }
 
-func openForUpdate(ctx context.Context, s *Servers) (Peer, error) {
+func openPGForUpdate(ctx context.Context, s *Servers) (Peer, error) {
 	p, err := openPG(ctx, s)
 	return &pgForUpdate{p}, err
 }
@@ -168,11 +168,11 @@ var errSoldOut = errors.New("sold out")
 // Reserve implements Peer.
 func (p *pgForUpdate) Reserve(ctx context.Context, order string) (Outcome, error) {
 	err := pgx.BeginFunc(ctx, p.db, func(tx pgx.Tx) error {
-		var left int
-		if err := tx.QueryRow(ctx, `SELECT available FROM stock WHERE sku = 's' FOR UPDATE`).Scan(&left); err != nil {
+		var available int
+		if err := tx.QueryRow(ctx, `SELECT available FROM stock WHERE sku = 's' FOR UPDATE`).Scan(&available); err != nil {
 			return err
 		}
-		if left < 1 {
+		if available < 1 {
 			return errSoldOut
 		}
 		if _, err := tx.Exec(ctx, `UPDATE stock SET available = available - 1 WHERE sku = 's'`); err != nil {
@@ -182,25 +182,25 @@ func (p *pgForUpdate) Reserve(ctx context.Context, order string) (Outcome, error
 		return err
 	})
 	switch {
-	case err == nil, unique(err):
+	case err == nil, isUniqueViolation(err):
 		return Sold, nil
 	case errors.Is(err, errSoldOut):
-		return p.again(ctx, order, ordered)
+		return p.outcomeWhenOutOfStock(ctx, order, countOrderSQL)
 	}
 	return 0, err
 }
 
 // pgSkipLocked has a row for each unit, and takes one with FOR UPDATE SKIP LOCKED.
-type pgSkipLocked struct{ *pg }
+type pgSkipLocked struct{ *pgBase }
 
-func openSkipLocked(ctx context.Context, s *Servers) (Peer, error) {
+func openPGSkipLocked(ctx context.Context, s *Servers) (Peer, error) {
 	p, err := openPG(ctx, s)
 	return &pgSkipLocked{p}, err
 }
 
-// Stock implements Peer.
-func (p *pgSkipLocked) Stock(ctx context.Context, units int) error {
-	if err := p.pg.Stock(ctx, 0); err != nil {
+// ResetStock implements Peer.
+func (p *pgSkipLocked) ResetStock(ctx context.Context, units int) error {
+	if err := p.pgBase.ResetStock(ctx, 0); err != nil {
 		return err
 	}
 	_, err := p.db.Exec(ctx, `INSERT INTO units SELECT n, NULL FROM generate_series(1, $1) n`, units)
@@ -209,17 +209,17 @@ func (p *pgSkipLocked) Stock(ctx context.Context, units int) error {
 
 // Reserve implements Peer.
 func (p *pgSkipLocked) Reserve(ctx context.Context, order string) (Outcome, error) {
-	return p.take(ctx, order, `
+	return p.reserveWithStatement(ctx, order, `
 UPDATE units SET key = $1 WHERE id = (SELECT id FROM units WHERE key IS NULL ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED)`,
 		`SELECT count(*) FROM units WHERE key = $1`)
 }
 
-// Count implements Peer.
-func (p *pgSkipLocked) Count(ctx context.Context) (c Count, err error) {
-	if err := p.db.QueryRow(ctx, `SELECT count(*) FROM units WHERE key IS NULL`).Scan(&c.Left); err != nil {
+// ReadState implements Peer.
+func (p *pgSkipLocked) ReadState(ctx context.Context) (c StockState, err error) {
+	if err := p.db.QueryRow(ctx, `SELECT count(*) FROM units WHERE key IS NULL`).Scan(&c.Available); err != nil {
 		return c, err
 	}
-	c.Orders, err = p.orders(ctx, `SELECT key FROM units WHERE key IS NOT NULL`)
+	c.Orders, err = p.queryOrders(ctx, `SELECT key FROM units WHERE key IS NOT NULL`)
 	return c, err
 }
 
@@ -231,21 +231,21 @@ type pgCleanUp struct {
 }
 
 // cleanUpInterval is the interval of the expiry job, and therefore how late a reservation may be released.
-const cleanUpEvery = time.Second
+const cleanUpInterval = time.Second
 
-func openCleanUp(ctx context.Context, s *Servers) (Peer, error) {
+func openPGCleanUp(ctx context.Context, s *Servers) (Peer, error) {
 	p, err := openPG(ctx, s)
 	return &pgCleanUp{pgOrder: &pgOrder{p}, ctx: ctx}, err
 }
 
 // Reserve implements Peer.
 func (p *pgCleanUp) Reserve(ctx context.Context, order string) (Outcome, error) {
-	p.once.Do(func() { go p.job() })
+	p.once.Do(func() { go p.runExpiryJob() })
 	return p.pgOrder.Reserve(ctx, order)
 }
 
-func (p *pgCleanUp) job() {
-	tick := time.NewTicker(cleanUpEvery)
+func (p *pgCleanUp) runExpiryJob() {
+	tick := time.NewTicker(cleanUpInterval)
 	defer tick.Stop()
 	for p.ctx.Err() == nil {
 		_, _ = p.db.Exec(p.ctx, `
@@ -259,10 +259,10 @@ UPDATE stock SET available = available + (SELECT count(*) FROM ended) WHERE sku 
 }
 
 // parseCount parses a number of units from a server's response.
-func number(text string) (int, error) {
+func parseCount(text string) (int, error) {
 	n, err := strconv.Atoi(text)
 	if err != nil {
-		return 0, fmt.Errorf("%w: %q", errAnswer, text)
+		return 0, fmt.Errorf("%w: %q", errUnexpectedResponse, text)
 	}
 	return n, nil
 }

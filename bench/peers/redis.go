@@ -12,38 +12,38 @@ import (
 )
 
 // redisBase implements what all Redis peers share.
-type rd struct {
+type redisBase struct {
 	db *redis.Client
 }
 
 // redisMaxConns limits the connections of a peer. It equals the largest number of callers in any run.
-const redisConns = 256
+const redisMaxConns = 256
 
-func openRedis(s *Servers) *rd {
-	return &rd{redis.NewClient(&redis.Options{
+func openRedis(s *Servers) *redisBase {
+	return &redisBase{redis.NewClient(&redis.Options{
 		Addr:                  s.RedisAddr,
 		TLSConfig:             s.clientTLS(),
-		PoolSize:              redisConns,
+		PoolSize:              redisMaxConns,
 		MaxRetries:            -1,
 		ContextTimeoutEnabled: true,
 	})}
 }
 
-// Stock implements Peer.
-func (p *rd) Stock(ctx context.Context, units int) error {
+// ResetStock implements Peer.
+func (p *redisBase) ResetStock(ctx context.Context, units int) error {
 	if err := p.db.FlushAll(ctx).Err(); err != nil {
 		return err
 	}
 	return p.db.Set(ctx, "stock", units, 0).Err()
 }
 
-// Count implements Peer. Each order is stored as one Redis key.
-func (p *rd) Count(ctx context.Context) (c Count, err error) {
+// ReadState implements Peer. Each order is stored as one Redis key.
+func (p *redisBase) ReadState(ctx context.Context) (c StockState, err error) {
 	text, err := p.db.Get(ctx, "stock").Result()
 	if err != nil {
 		return c, err
 	}
-	c.Left, err = number(text)
+	c.Available, err = parseCount(text)
 	if err != nil {
 		return c, err
 	}
@@ -56,17 +56,17 @@ func (p *rd) Count(ctx context.Context) (c Count, err error) {
 }
 
 // redisDecr decrements the stock, and increments it again if the result is negative.
-type redisDecr struct{ *rd }
+type redisDecr struct{ *redisBase }
 
-func openDecr(_ context.Context, s *Servers) (Peer, error) { return &redisDecr{openRedis(s)}, nil }
+func openRedisDecr(_ context.Context, s *Servers) (Peer, error) { return &redisDecr{openRedis(s)}, nil }
 
 // Reserve implements Peer. It writes the order afterwards, as shops do.
 func (p *redisDecr) Reserve(ctx context.Context, order string) (Outcome, error) {
-	left, err := p.db.Decr(ctx, "stock").Result()
+	available, err := p.db.Decr(ctx, "stock").Result()
 	if err != nil {
 		return 0, err
 	}
-	if left < 0 {
+	if available < 0 {
 		return SoldOut, p.db.Incr(ctx, "stock").Err()
 	}
 	return Sold, p.db.Set(ctx, "order:"+order, 1, 0).Err()
@@ -74,17 +74,17 @@ func (p *redisDecr) Reserve(ctx context.Context, order string) (Outcome, error) 
 
 // redisLua reserves atomically with one Lua script.
 type redisLua struct {
-	*rd
+	*redisBase
 	replicas int // The number of replicas that must acknowledge a write.
 }
 
-func openLua(ctx context.Context, s *Servers) (Peer, error) {
-	p := &redisLua{rd: openRedis(s)}
+func openRedisLua(ctx context.Context, s *Servers) (Peer, error) {
+	p := &redisLua{redisBase: openRedis(s)}
 	return p, reserveScript.Load(ctx, p.db).Err()
 }
 
-func openLuaWait(ctx context.Context, s *Servers) (Peer, error) {
-	p := &redisLua{rd: openRedis(s), replicas: 1}
+func openRedisLuaWait(ctx context.Context, s *Servers) (Peer, error) {
+	p := &redisLua{redisBase: openRedis(s), replicas: 1}
 	return p, reserveScript.Load(ctx, p.db).Err()
 }
 
@@ -123,9 +123,11 @@ func (p *redisLua) Reserve(ctx context.Context, order string) (Outcome, error) {
 }
 
 // redisSetNX marks the order with SET NX, and then decrements the stock.
-type redisSetNX struct{ *rd }
+type redisSetNX struct{ *redisBase }
 
-func openSetNX(_ context.Context, s *Servers) (Peer, error) { return &redisSetNX{openRedis(s)}, nil }
+func openRedisSetNX(_ context.Context, s *Servers) (Peer, error) {
+	return &redisSetNX{openRedis(s)}, nil
+}
 
 // Reserve implements Peer.
 func (p *redisSetNX) Reserve(ctx context.Context, order string) (Outcome, error) {
@@ -133,24 +135,24 @@ func (p *redisSetNX) Reserve(ctx context.Context, order string) (Outcome, error)
 	if err != nil || !first {
 		return Sold, err
 	}
-	left, err := p.db.Decr(ctx, "stock").Result()
+	available, err := p.db.Decr(ctx, "stock").Result()
 	if err != nil {
 		return 0, err
 	}
-	if left < 0 {
+	if available < 0 {
 		return SoldOut, errors.Join(p.db.Incr(ctx, "stock").Err(), p.db.Del(ctx, "order:"+order).Err())
 	}
 	return Sold, nil
 }
 
 // redisLock reads and writes the stock while it holds a lock in Redis.
-type redisLock struct{ *rd }
+type redisLock struct{ *redisBase }
 
-func openLock(_ context.Context, s *Servers) (Peer, error) { return &redisLock{openRedis(s)}, nil }
+func openRedisLock(_ context.Context, s *Servers) (Peer, error) { return &redisLock{openRedis(s)}, nil }
 
 const (
-	lockTTL   = 500 * time.Millisecond
-	lockTries = 200
+	lockTTL        = 500 * time.Millisecond
+	lockMaxRetries = 200
 )
 
 // unlockScript releases the lock if the caller still owns it.
@@ -167,7 +169,7 @@ func (p *redisLock) Reserve(ctx context.Context, order string) (Outcome, error) 
 		if got {
 			break
 		}
-		if try == lockTries {
+		if try == lockMaxRetries {
 			return Busy, nil
 		}
 		select {
@@ -176,11 +178,11 @@ func (p *redisLock) Reserve(ctx context.Context, order string) (Outcome, error) 
 			return 0, ctx.Err()
 		}
 	}
-	o, err := p.locked(ctx, order)
+	o, err := p.reserveWhileLocked(ctx, order)
 	return o, errors.Join(err, unlockScript.Run(ctx, p.db, nil, token).Err())
 }
 
-func (p *redisLock) locked(ctx context.Context, order string) (Outcome, error) {
+func (p *redisLock) reserveWhileLocked(ctx context.Context, order string) (Outcome, error) {
 	if n, err := p.db.Exists(ctx, "order:"+order).Result(); err != nil || n > 0 {
 		return Sold, err
 	}
@@ -188,43 +190,43 @@ func (p *redisLock) locked(ctx context.Context, order string) (Outcome, error) {
 	if err != nil {
 		return 0, err
 	}
-	left, err := number(text)
-	if err != nil || left < 1 {
+	available, err := parseCount(text)
+	if err != nil || available < 1 {
 		return SoldOut, err
 	}
-	if err := p.db.Set(ctx, "stock", left-1, 0).Err(); err != nil {
+	if err := p.db.Set(ctx, "stock", available-1, 0).Err(); err != nil {
 		return 0, err
 	}
 	return Sold, p.db.Set(ctx, "order:"+order, 1, 0).Err()
 }
 
 // queuePeer adds orders to a Redis stream, from which a single consumer writes them to PostgreSQL.
-type queue struct {
-	*rd
-	store *pg
+type queuePeer struct {
+	*redisBase
+	store *pgBase
 	once  sync.Once
 	ctx   context.Context
 }
 
 func openQueue(ctx context.Context, s *Servers) (Peer, error) {
 	store, err := openPG(ctx, s)
-	return &queue{rd: openRedis(s), store: store, ctx: ctx}, err
+	return &queuePeer{redisBase: openRedis(s), store: store, ctx: ctx}, err
 }
 
-// Stock implements Peer.
-func (p *queue) Stock(ctx context.Context, units int) error {
-	return errors.Join(p.rd.Stock(ctx, 0), p.store.Stock(ctx, units))
+// ResetStock implements Peer.
+func (p *queuePeer) ResetStock(ctx context.Context, units int) error {
+	return errors.Join(p.redisBase.ResetStock(ctx, 0), p.store.ResetStock(ctx, units))
 }
 
-// Count implements Peer.
-func (p *queue) Count(ctx context.Context) (Count, error) { return p.store.Count(ctx) }
+// ReadState implements Peer.
+func (p *queuePeer) ReadState(ctx context.Context) (StockState, error) { return p.store.ReadState(ctx) }
 
 // queueBatchSize is the maximum number of orders that the consumer writes in one transaction.
-const queueBatch = 256
+const queueBatchSize = 256
 
 // Reserve implements Peer. It adds the order to the stream, and waits for the response on a Redis list for that
 // order.
-func (p *queue) Reserve(ctx context.Context, order string) (Outcome, error) {
+func (p *queuePeer) Reserve(ctx context.Context, order string) (Outcome, error) {
 	p.once.Do(func() { go p.consume() })
 	if err := p.db.XAdd(ctx, &redis.XAddArgs{Stream: "queue", Values: []string{"order", order}}).Err(); err != nil {
 		return 0, err
@@ -242,16 +244,16 @@ func (p *queue) Reserve(ctx context.Context, order string) (Outcome, error) {
 }
 
 // consume processes the stream in order until the peer is closed.
-func (p *queue) consume() {
+func (p *queuePeer) consume() {
 	for last := "0"; p.ctx.Err() == nil; {
-		args := &redis.XReadArgs{Streams: []string{"queue", last}, Count: queueBatch, Block: time.Second}
+		args := &redis.XReadArgs{Streams: []string{"queue", last}, Count: queueBatchSize, Block: time.Second}
 		got, err := p.db.XRead(p.ctx, args).Result()
 		if err != nil || len(got) == 0 {
 			continue // the stream is empty or does not exist yet
 		}
 		for {
-			if answers, err := p.serve(got[0].Messages); err == nil {
-				p.tell(answers)
+			if responses, err := p.writeOrders(got[0].Messages); err == nil {
+				p.sendResponses(responses)
 				break
 			} else if p.ctx.Err() != nil {
 				return
@@ -262,8 +264,8 @@ func (p *queue) consume() {
 }
 
 // writeOrders writes a batch of orders in one transaction, and returns the response to each order.
-func (p *queue) serve(messages []redis.XMessage) (map[string]string, error) {
-	answers := make(map[string]string)
+func (p *queuePeer) writeOrders(messages []redis.XMessage) (map[string]string, error) {
+	responses := make(map[string]string)
 	tx, err := p.store.db.Begin(p.ctx)
 	if err != nil {
 		return nil, err
@@ -278,7 +280,7 @@ UPDATE stock SET available = available - 1 WHERE sku = 's' AND EXISTS (SELECT 1 
 		if err != nil {
 			return nil, err
 		}
-		answers[order] = "sold"
+		responses[order] = "sold"
 		if tag.RowsAffected() > 0 {
 			continue
 		}
@@ -287,17 +289,17 @@ UPDATE stock SET available = available - 1 WHERE sku = 's' AND EXISTS (SELECT 1 
 			return nil, err
 		}
 		if n == 0 {
-			answers[order] = "sold out"
+			responses[order] = "sold out"
 		}
 	}
-	return answers, tx.Commit(p.ctx)
+	return responses, tx.Commit(p.ctx)
 }
 
 // sendResponses sends the responses to the waiting clients. A response that is not read expires after a minute.
-func (p *queue) tell(answers map[string]string) {
+func (p *queuePeer) sendResponses(responses map[string]string) {
 	_, _ = p.db.Pipelined(p.ctx, func(pipe redis.Pipeliner) error { // A client that gets no response retries.
-		for order, answer := range answers {
-			pipe.RPush(p.ctx, "answer:"+order, answer)
+		for order, response := range responses {
+			pipe.RPush(p.ctx, "answer:"+order, response)
 			pipe.Expire(p.ctx, "answer:"+order, time.Minute)
 		}
 		return nil

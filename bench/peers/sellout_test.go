@@ -18,33 +18,33 @@ const (
 	cartsAfterMeasurement = 10_000
 )
 
-// sellOut compares carts from a catalog that is selling out with the hot SKU, on six active shards and on one.
-func (b *bench) sellOut() {
-	for _, of := range b.builds {
-		b.sellOutOn(of, defaultShards, "six active shards", atLeast(0.15))
-		b.sellOutOn(of, 1, "one active shard", none)
+// measureSellOut compares carts from a catalog that is selling out with the hot SKU, on six active shards and on one.
+func (b *benchmark) measureSellOut() {
+	for _, binary := range b.builds {
+		b.measureSellOutOn(binary, defaultShards, "six active shards", atLeast(0.15))
+		b.measureSellOutOn(binary, 1, "one active shard", noTarget)
 	}
 }
 
-// sellOutOn runs one sale on a new cluster. The target applies to sellOutConnections.
-func (b *bench) sellOutOn(of build, activeShards int, shards string, againstHot target) {
-	c := b.cluster(of, 3, activeShards)
+// measureSellOutOn runs one sale on a new cluster. The target applies to sellOutConnections.
+func (b *benchmark) measureSellOutOn(binary build, activeShards int, shards string, againstHot target) {
+	c := b.startCluster(binary, 3, activeShards)
 	defer c.kill()
-	c.settle()
-	c.warmUp(reserve)
-	stock := uniformCatalog("s-", sellOutSKUs, catalogueUnits)
-	prepare(stock, c)
+	c.awaitStableLeaders()
+	c.warmUp(reserveRequest)
+	stock := uniformCatalog("s-", sellOutSKUs, catalogUnitsPerSKU)
+	restockClusters(stock, c)
 
 	// A pause would change the sale, so the hot SKU is measured before and after it instead of in turns.
-	hot := make([]float64, len(connections))
+	hot := make([]float64, len(connectionCounts))
 	measureHot := func() {
-		for i, n := range connections {
-			hot[i] += b.load(reserve, c.addr, n)(each/2) / 2
+		for i, n := range connectionCounts {
+			hot[i] += b.throughputMeasurement(reserveRequest, c.addr, n)(measurementDuration/2) / 2
 		}
 	}
-	var wholeSale tally
-	sendCarts := func(carts, connections int) tally {
-		client, err := stock.reserve(3).connect(connections, nil, c.addr)
+	var wholeSale loadResult
+	sendCarts := func(carts, connections int) loadResult {
+		client, err := stock.reserveTemplate(3).connect(connections, nil, c.addr)
 		b.must(err)
 		defer client.close()
 		run, err := client.sendCount(carts)
@@ -54,36 +54,36 @@ func (b *bench) sellOutOn(of build, activeShards int, shards string, againstHot 
 	}
 	measureHot()
 	sendCarts(cartsBeforeMeasurement, sellOutConnections)
-	var runs []tally
-	for _, n := range connections {
+	var runs []loadResult
+	for _, n := range connectionCounts {
 		runs = append(runs, sendCarts(measuredCarts, n))
 	}
 	sendCarts(cartsAfterMeasurement, sellOutConnections)
 	c.awaitQuiet()
 	measureHot()
 
-	name := fmt.Sprintf("%sselling out, %s", of.label, shards)
-	for i, n := range connections {
-		goal := none
+	name := fmt.Sprintf("%sselling out, %s", binary.label, shards)
+	for i, n := range connectionCounts {
+		goal := noTarget
 		if n == sellOutConnections {
 			goal = againstHot
 		}
-		b.note(goal, runs[i].completedRate()/hot[i], "%s, %d connections: completed carts ÷ hot SKU", name, n)
-		b.note(none, runs[i].completedRate(), "%s, %d connections: completed carts/s", name, n)
-		b.note(none, runs[i].rejectedPercent(), "%s, %d connections: rejected with 409, %%", name, n)
+		b.record(goal, runs[i].completedRate()/hot[i], "%s, %d connections: completed carts ÷ hot SKU", name, n)
+		b.record(noTarget, runs[i].completedRate(), "%s, %d connections: completed carts/s", name, n)
+		b.record(noTarget, runs[i].rejectedPercent(), "%s, %d connections: rejected with 409, %%", name, n)
 	}
 	// Most carts of the sale are sent on sellOutConnections, so the hot SKU is compared at that number.
-	hotRate := hot[slices.Index(connections, sellOutConnections)]
-	b.note(none, wholeSale.completedRate()/hotRate, "%s, whole sale: completed carts ÷ hot SKU", name)
-	b.note(none, wholeSale.completedRate(), "%s, whole sale: completed carts/s", name)
-	b.noteErrors(name+", whole sale", wholeSale, alwaysZero)
+	hotRate := hot[slices.Index(connectionCounts, sellOutConnections)]
+	b.record(noTarget, wholeSale.completedRate()/hotRate, "%s, whole sale: completed carts ÷ hot SKU", name)
+	b.record(noTarget, wholeSale.completedRate(), "%s, whole sale: completed carts/s", name)
+	b.recordErrors(name+", whole sale", wholeSale, alwaysZero)
 }
 
-// noteErrors records the numbers of 503 and 504 responses. It fails the test if the run had any unexpected status.
-func (b *bench) noteErrors(name string, run tally, goal target) {
-	b.note(goal, float64(len(run.unavailable)), "%s: 503 responses", name)
-	b.note(goal, float64(run.unknown), "%s: 504 responses", name)
-	if other := run.failed() - len(run.unavailable) - run.unknown; other > 0 {
+// recordErrors records the numbers of 503 and 504 responses. It fails the test if the run had any unexpected status.
+func (b *benchmark) recordErrors(name string, run loadResult, goal target) {
+	b.record(goal, float64(len(run.unavailableLatencies)), "%s: 503 responses", name)
+	b.record(goal, float64(run.unknown), "%s: 504 responses", name)
+	if other := run.failed() - len(run.unavailableLatencies) - run.unknown; other > 0 {
 		b.Errorf("%s: %d responses had a status other than 201, 409, 503 and 504", name, other)
 	}
 }

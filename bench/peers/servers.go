@@ -22,10 +22,10 @@ import (
 )
 
 // serverSet is a bit set that selects the servers to start.
-type server uint8
+type serverSet uint8
 
 const (
-	postgres server = 1 << iota
+	postgres serverSet = 1 << iota
 	redisServer
 	valkey // Valkey replaces Redis.
 	etcd
@@ -50,18 +50,18 @@ type Servers struct {
 
 // process is a running server.
 type process struct {
-	cmd  *exec.Cmd
-	done chan struct{}
-	log  string
+	cmd     *exec.Cmd
+	done    chan struct{}
+	logPath string
 }
 
 const (
-	startPatience = 30 * time.Second
-	stopPatience  = 20 * time.Second
+	startTimeout = 30 * time.Second
+	stopTimeout  = 20 * time.Second
 )
 
 // StartServers starts servers and waits until they are ready. Close stops them.
-func StartServers(ctx context.Context, which server) (*Servers, error) {
+func StartServers(ctx context.Context, which serverSet) (*Servers, error) {
 	dir, err := os.MkdirTemp("", "peers")
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func StartServers(ctx context.Context, which server) (*Servers, error) {
 	s := &Servers{dir: dir}
 	err = os.Chmod(dir, 0o755) // PostgreSQL may run as another user
 	for _, kind := range []struct {
-		is    server
+		is    serverSet
 		start func(context.Context, bool) error
 	}{
 		{postgres, s.startPostgres},
@@ -97,7 +97,7 @@ func (s *Servers) Close() {
 	for _, p := range s.processes {
 		select {
 		case <-p.done:
-		case <-time.After(stopPatience):
+		case <-time.After(stopTimeout):
 			_ = p.cmd.Process.Kill()
 			<-p.done
 		}
@@ -108,7 +108,7 @@ func (s *Servers) Close() {
 // The servers use ports below Linux's ephemeral range, because a load leaves thousands of ephemeral ports in use.
 const firstPort, portPairs = 24000, 500
 
-var pairsTried atomic.Int32
+var portPairsTried atomic.Int32
 
 // freePorts returns n free ports as strings. The port after each one is free too, because a node uses it for
 // gossip.
@@ -124,7 +124,7 @@ func freePorts(n int) (ports []string, err error) {
 		if tries == portPairs {
 			return nil, fmt.Errorf("not enough free ports at or above %d: %w", firstPort, err)
 		}
-		port := firstPort + 2*int(pairsTried.Add(1)%portPairs)
+		port := firstPort + 2*int(portPairsTried.Add(1)%portPairs)
 		if err = errors.Join(free(port), free(port+1)); err == nil {
 			ports = append(ports, strconv.Itoa(port))
 		}
@@ -133,9 +133,9 @@ func freePorts(n int) (ports []string, err error) {
 }
 
 // startProcess starts a process that is interrupted when the current process ends. Its output goes to a log file.
-func (s *Servers) start(name string, cmd *exec.Cmd) error {
-	p := &process{cmd: cmd, done: make(chan struct{}), log: filepath.Join(s.dir, name+".log")}
-	file, err := os.Create(p.log)
+func (s *Servers) startProcess(name string, cmd *exec.Cmd) error {
+	p := &process{cmd: cmd, done: make(chan struct{}), logPath: filepath.Join(s.dir, name+".log")}
+	file, err := os.Create(p.logPath)
 	if err != nil {
 		return err
 	}
@@ -158,37 +158,37 @@ func (s *Servers) start(name string, cmd *exec.Cmd) error {
 
 // await polls ready until it returns nil. It returns an error if a server exits or startTimeout passes.
 func (s *Servers) await(ctx context.Context, ready func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
-	var why error
+	var lastErr error
 	for {
 		err := ready(ctx)
 		if err == nil {
 			return nil
 		}
-		if why == nil || ctx.Err() == nil { // Keep the earlier error if the deadline cut off this attempt.
-			why = err
+		if lastErr == nil || ctx.Err() == nil { // Keep the earlier error if the deadline cut off this attempt.
+			lastErr = err
 		}
 		for _, p := range s.processes {
 			select {
 			case <-p.done:
-				text, _ := os.ReadFile(p.log)
+				text, _ := os.ReadFile(p.logPath)
 				return fmt.Errorf("%v exited: %s", p.cmd, text)
 			default:
 			}
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("timed out waiting for %s: %w", filepath.Base(s.processes[len(s.processes)-1].cmd.Path), why)
+			return fmt.Errorf("timed out waiting for %s: %w", filepath.Base(s.processes[len(s.processes)-1].cmd.Path), lastErr)
 		case <-tick.C:
 		}
 	}
 }
 
 // healthCheck returns a check for await that succeeds if all URLs respond with a 2xx status.
-func (s *Servers) healthy(urls ...string) func(context.Context) error {
+func (s *Servers) healthCheck(urls ...string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for _, url := range urls {
 			req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
@@ -209,16 +209,16 @@ func (s *Servers) healthy(urls ...string) func(context.Context) error {
 }
 
 func (s *Servers) startRedis(ctx context.Context, replicas bool) error {
-	return s.startLikeRedis(ctx, "redis", replicas)
+	return s.startRedisCompatible(ctx, "redis", replicas)
 }
 
 func (s *Servers) startValkey(ctx context.Context, replicas bool) error {
-	return s.startLikeRedis(ctx, "valkey", replicas)
+	return s.startRedisCompatible(ctx, "valkey", replicas)
 }
 
 // startRedisCompatible starts Redis or Valkey from the directory that install.sh uses. The primary fsyncs its
 // append-only file before each response, and the replicas do so before they acknowledge a write.
-func (s *Servers) startLikeRedis(ctx context.Context, name string, replicas bool) error {
+func (s *Servers) startRedisCompatible(ctx context.Context, name string, replicas bool) error {
 	program := filepath.Join("..", "..", "bin", name, "bin", name+"-server")
 	ports, err := freePorts(3)
 	if err != nil {
@@ -245,7 +245,7 @@ func (s *Servers) startLikeRedis(ctx context.Context, name string, replicas bool
 		if i > 0 {
 			args = append(args, "--replicaof", "127.0.0.1 "+ports[0])
 		}
-		if err := errors.Join(os.Mkdir(dir, 0o755), s.start(name+port, exec.Command(program, args...))); err != nil {
+		if err := errors.Join(os.Mkdir(dir, 0o755), s.startProcess(name+port, exec.Command(program, args...))); err != nil {
 			return err
 		}
 		if err := s.await(ctx, func(ctx context.Context) error {
@@ -277,13 +277,13 @@ func (s *Servers) startEtcd(ctx context.Context, members bool) error {
 	}
 	for i, url := range s.EtcdURLs {
 		name, peer, _ := strings.Cut(cluster[i], "=")
-		if err := s.start("etcd-"+name, exec.Command("etcd", "--name", name, "--data-dir", filepath.Join(s.dir, name), "--listen-client-urls", url,
+		if err := s.startProcess("etcd-"+name, exec.Command("etcd", "--name", name, "--data-dir", filepath.Join(s.dir, name), "--listen-client-urls", url,
 			"--advertise-client-urls", url, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
 			"--initial-cluster", strings.Join(cluster, ","), "--logger", "zap", "--log-level", "error")); err != nil {
 			return err
 		}
 	}
-	return s.await(ctx, s.healthy(health...))
+	return s.await(ctx, s.healthCheck(health...))
 }
 
 // startPostgres starts PostgreSQL. With a standby, each commit waits until the standby has fsynced it too.
@@ -293,7 +293,7 @@ func (s *Servers) startPostgres(ctx context.Context, standby bool) error {
 		return errors.New("PostgreSQL is not installed: run bench/peers/install.sh")
 	}
 	ports, err1 := freePorts(2)
-	dir, as, err2 := s.postgresHome()
+	dir, runAs, err2 := s.createPostgresDir()
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
@@ -306,7 +306,7 @@ func (s *Servers) startPostgres(ctx context.Context, standby bool) error {
 	}
 	command := func(name string, args ...string) *exec.Cmd {
 		cmd := exec.Command(filepath.Join(slices.Max(bins), name), args...)
-		cmd.SysProcAttr, cmd.Dir = &syscall.SysProcAttr{Credential: as}, dir
+		cmd.SysProcAttr, cmd.Dir = &syscall.SysProcAttr{Credential: runAs}, dir
 		return cmd
 	}
 	for i, port := range ports {
@@ -318,10 +318,10 @@ func (s *Servers) startPostgres(ctx context.Context, standby bool) error {
 		if out, err := prepare.CombinedOutput(); err != nil {
 			return fmt.Errorf("%v: %w: %s", prepare, err, out)
 		}
-		if err := s.start("postgres"+port, command("postgres", append(settings, "-D", data, "-p", port)...)); err != nil {
+		if err := s.startProcess("postgres"+port, command("postgres", append(settings, "-D", data, "-p", port)...)); err != nil {
 			return err
 		}
-		if err := s.await(ctx, s.standbys(i)); err != nil {
+		if err := s.await(ctx, s.standbyCheck(i)); err != nil {
 			return err
 		}
 	}
@@ -331,7 +331,7 @@ func (s *Servers) startPostgres(ctx context.Context, standby bool) error {
 // createPostgresDir creates PostgreSQL's directory, and returns the user that PostgreSQL must run as. PostgreSQL
 // does not run as root, so root gives the directory to the user "postgres" of Debian's package. For any other
 // caller, runAs is nil.
-func (s *Servers) postgresHome() (dir string, as *syscall.Credential, err error) {
+func (s *Servers) createPostgresDir() (dir string, runAs *syscall.Credential, err error) {
 	dir = filepath.Join(s.dir, "postgres")
 	if err := os.Mkdir(dir, 0o700); err != nil || os.Getuid() != 0 {
 		return dir, nil, err
@@ -347,7 +347,7 @@ func (s *Servers) postgresHome() (dir string, as *syscall.Credential, err error)
 
 // standbyCheck returns a check for await that succeeds if PostgreSQL responds and has the given number of
 // synchronous standbys.
-func (s *Servers) standbys(want int) func(context.Context) error {
+func (s *Servers) standbyCheck(want int) func(context.Context) error {
 	return func(ctx context.Context) error {
 		db, err := pgx.Connect(ctx, s.PostgresURL)
 		if err != nil {

@@ -14,8 +14,8 @@ import (
 
 // These constants are the size of the ordinary catalog, and the units of each of its SKUs.
 const (
-	catalogue      = 20_000
-	catalogueUnits = 30
+	catalogSKUs        = 20_000
+	catalogUnitsPerSKU = 30
 )
 
 // catalog describes a set of SKUs, their stock at the start of a run, and their popularity.
@@ -23,14 +23,14 @@ type catalog struct {
 	prefix string
 	skus   int
 	units  func(sku int) int
-	pick   picker
+	pick   skuPicker
 }
 
-// picker returns the number of a random SKU for one line of a request.
-type picker func(line, lines int) int
+// skuPicker returns the number of a random SKU for one line of a request.
+type skuPicker func(line, lines int) int
 
 var (
-	ordinaryCatalog = uniformCatalog("c-", catalogue, catalogueUnits)
+	ordinaryCatalog = uniformCatalog("c-", catalogSKUs, catalogUnitsPerSKU)
 	zipfCatalog     = newZipfCatalog()
 )
 
@@ -52,7 +52,7 @@ func uniformCatalog(prefix string, skus, units int) *catalog {
 // the popularity, within bounds. The catalog is only for requests with one line.
 func newZipfCatalog() *catalog {
 	const minUnits, maxUnits = 5, 5000
-	cumulative := make([]float64, catalogue)
+	cumulative := make([]float64, catalogSKUs)
 	total := 0.0
 	for sku := range cumulative {
 		total += 1 / float64(sku+1)
@@ -60,8 +60,8 @@ func newZipfCatalog() *catalog {
 	}
 	return &catalog{
 		prefix: "z-",
-		skus:   catalogue,
-		units:  func(sku int) int { return min(maxUnits, minUnits*catalogue/(sku+1)) },
+		skus:   catalogSKUs,
+		units:  func(sku int) int { return min(maxUnits, minUnits*catalogSKUs/(sku+1)) },
 		pick: func(int, int) int {
 			sku, _ := slices.BinarySearch(cumulative, rand.Float64()*total)
 			return sku
@@ -69,28 +69,28 @@ func newZipfCatalog() *catalog {
 	}
 }
 
-func (c *catalog) name(sku int) string { return fmt.Sprintf("%s%05d", c.prefix, sku) }
+func (c *catalog) skuName(sku int) string { return fmt.Sprintf("%s%05d", c.prefix, sku) }
 
-// reserve returns a request for one unit each of the given number of random SKUs.
-func (c *catalog) reserve(lines int) protocol {
-	fields := `"sku":"` + c.prefix + article + `","quantity":1`
+// reserveTemplate returns a request for one unit each of the given number of random SKUs.
+func (c *catalog) reserveTemplate(lines int) requestTemplate {
+	fields := `"sku":"` + c.prefix + skuPlaceholder + `","quantity":1`
 	if lines > 1 {
 		fields = `"lines":[` + strings.Join(slices.Repeat([]string{"{" + fields + "}"}, lines), ",") + "]"
 	}
-	p := post("", "Idempotency-Key: "+order+"\r\n", "{"+fields+`,"ttl_seconds":3600}`, "HTTP/1.1 201")
+	p := postTemplate("", "Idempotency-Key: "+keyPlaceholder+"\r\n", "{"+fields+`,"ttl_seconds":3600}`, "HTTP/1.1 201")
 	p.pick = c.pick
 	return p
 }
 
-// readAvailability returns a request for the availability of a random SKU.
-func (c *catalog) readAvailability() protocol {
-	p := get("/v1/skus/" + c.prefix + article + "/availability")
+// availabilityTemplate returns a request for the availability of a random SKU.
+func (c *catalog) availabilityTemplate() requestTemplate {
+	p := getTemplate("/v1/skus/" + c.prefix + skuPlaceholder + "/availability")
 	p.pick = c.pick
 	return p
 }
 
-// prepare gives each cluster the catalog's full stock, and waits until the clusters are quiet.
-func prepare(stock *catalog, clusters ...*cluster) {
+// restockClusters gives each cluster the catalog's full stock, and waits until the clusters are quiet.
+func restockClusters(stock *catalog, clusters ...*cluster) {
 	for _, c := range clusters {
 		c.restock(stock)
 	}
@@ -113,7 +113,7 @@ func (c *cluster) restock(stock *catalog) {
 	}
 	var rows []string
 	for sku := range stock.skus {
-		name := stock.name(sku)
+		name := stock.skuName(sku)
 		if missing := stock.units(sku) - available[name]; missing > 0 {
 			rows = append(rows, fmt.Sprintf(`{"sku":%q,"on_hand":%d}`+"\n", name, missing))
 		}
@@ -125,7 +125,7 @@ func (c *cluster) restock(stock *catalog) {
 		outcome = `"outcome":"changed"`
 	}
 	for chunk := range slices.Chunk(rows, rowsPerImport) {
-		status, body, err := send(c.Context(), c.adminClient(), http.MethodPost, c.StockadeAdminURLs[0]+path, "",
+		status, body, err := sendHTTP(c.Context(), c.adminClient(), http.MethodPost, c.StockadeAdminURLs[0]+path, "",
 			strings.Join(chunk, ""))
 		c.must(err)
 		if imported := strings.Count(string(body), outcome); imported != len(chunk) {
@@ -173,23 +173,23 @@ const (
 func (c *cluster) awaitQuiet() {
 	c.Helper()
 	for deadline := time.Now().Add(quietTimeout); time.Now().Before(deadline); {
-		pending := c.metric("stockade_shard_distribution_pending_skus")
-		transfers := c.transfers()
+		pending := c.sumMetric("stockade_shard_distribution_pending_skus")
+		transfers := c.transferCount()
 		<-time.After(quietPeriod)
-		if pending == 0 && c.transfers() == transfers {
-			c.writeHistory()
+		if pending == 0 && c.transferCount() == transfers {
+			c.flushSalesHistory()
 			return
 		}
 	}
 	c.Fatalf("stock is still moving between shards after %v without requests", quietTimeout)
 }
 
-// transfers returns the number of transfers of stock between shards since the cluster started.
-func (c *cluster) transfers() float64 { return c.metric("stockade_transfers_total") }
+// transferCount returns the number of transfers of stock between shards since the cluster started.
+func (c *cluster) transferCount() float64 { return c.sumMetric("stockade_transfers_total") }
 
-// writeHistory makes all nodes write their sales history now, by requesting a report. Otherwise, they write it every
+// flushSalesHistory makes all nodes write their sales history now, by requesting a report. Otherwise, they write it every
 // 10 to 60 seconds, which would slow down some short runs and not others.
-func (c *cluster) writeHistory() {
+func (c *cluster) flushSalesHistory() {
 	c.must(c.await(c.Context(), func(ctx context.Context) error {
 		began := time.Now()
 		err := c.getAdmin(ctx, "/v1/skus/gone/history", new(struct{}))

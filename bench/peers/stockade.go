@@ -23,7 +23,7 @@ func (s *Servers) startStockade(ctx context.Context, _ bool) error {
 	if err := s.startNodes(ctx, program, 3); err != nil {
 		return err
 	}
-	return s.await(ctx, s.leadersSettled)
+	return s.await(ctx, s.checkLeadersStable)
 }
 
 // startNodes starts a Stockade cluster, with args added to the command line of each node, and waits until it is ready.
@@ -56,17 +56,17 @@ func (s *Servers) startNodes(ctx context.Context, program string, nodes int, arg
 		if s.certs != nil {
 			flags = append(flags, "--certs", s.certs.nodeDir(i))
 		}
-		if err := s.start(name, exec.Command(program, append(flags, args...)...)); err != nil {
+		if err := s.startProcess(name, exec.Command(program, append(flags, args...)...)); err != nil {
 			return err
 		}
 	}
-	return s.await(ctx, s.healthy(ready...))
+	return s.await(ctx, s.healthCheck(ready...))
 }
 
 func nodeName(i int) string { return string(rune('a' + i)) }
 
-// leadersSettled is a check for await. It succeeds once the leadership transfers that follow the first elections are done.
-func (s *Servers) leadersSettled(ctx context.Context) error {
+// checkLeadersStable is a check for await. It succeeds once the leadership transfers that follow the first elections are done.
+func (s *Servers) checkLeadersStable(ctx context.Context) error {
 	var pending struct{ Operations []struct{ Kind, Node string } }
 	err := s.getAdmin(ctx, "/v1/cluster/operations", &pending)
 	if err == nil && len(pending.Operations) > 0 {
@@ -86,7 +86,7 @@ func (s *Servers) getAdmin(ctx context.Context, path string, into any) error {
 
 // readAdmin returns a document from the admin port of the first Stockade node.
 func (s *Servers) readAdmin(ctx context.Context, path string) ([]byte, error) {
-	status, body, err := send(ctx, s.adminClient(), http.MethodGet, s.StockadeAdminURLs[0]+path, "", "")
+	status, body, err := sendHTTP(ctx, s.adminClient(), http.MethodGet, s.StockadeAdminURLs[0]+path, "", "")
 	if err == nil && status != http.StatusOK {
 		err = fmt.Errorf("GET %s: %d %s", path, status, body)
 	}
@@ -95,15 +95,15 @@ func (s *Servers) readAdmin(ctx context.Context, path string) ([]byte, error) {
 
 // createSKU creates a SKU in the Stockade cluster.
 func (s *Servers) createSKU(ctx context.Context, sku string, units int) error {
-	status, body, err := send(ctx, s.adminClient(), http.MethodPut, s.StockadeAdminURLs[0]+"/v1/skus/"+sku, "", fmt.Sprintf(`{"on_hand":%d}`, units))
+	status, body, err := sendHTTP(ctx, s.adminClient(), http.MethodPut, s.StockadeAdminURLs[0]+"/v1/skus/"+sku, "", fmt.Sprintf(`{"on_hand":%d}`, units))
 	if err == nil && status != http.StatusCreated {
 		err = fmt.Errorf("create SKU %s: %d %s", sku, status, body)
 	}
 	return err
 }
 
-// send makes one HTTP request and returns the response's status and body. The idempotency key and the body may be empty.
-func send(ctx context.Context, client *http.Client, method, target, key, body string) (status int, response []byte, err error) {
+// sendHTTP makes one HTTP request and returns the response's status and body. The idempotency key and the body may be empty.
+func sendHTTP(ctx context.Context, client *http.Client, method, target, key, body string) (status int, response []byte, err error) {
 	req, err := http.NewRequestWithContext(ctx, method, target, strings.NewReader(body))
 	if err != nil {
 		return 0, nil, err
@@ -136,10 +136,10 @@ type stockadePeer struct {
 
 // stockadeIdleConns is the number of idle connections kept to each node. It equals the largest number of callers in
 // any run.
-const stockadeConns = 256
+const stockadeIdleConns = 256
 
 func openStockade(ctx context.Context, s *Servers) (Peer, error) {
-	p := &stockadePeer{servers: s, client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: stockadeConns}}}
+	p := &stockadePeer{servers: s, client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: stockadeIdleConns}}}
 	context.AfterFunc(ctx, p.client.CloseIdleConnections)
 	return p, nil
 }
@@ -152,8 +152,8 @@ func (p *stockadePeer) nextNode() string {
 	return "http://" + addrs[p.requests.Add(1)%uint64(len(addrs))]
 }
 
-// Stock implements Peer. It creates a new SKU, so the reservations of earlier sales stay in the cluster until they expire.
-func (p *stockadePeer) Stock(ctx context.Context, units int) error {
+// ResetStock implements Peer. It creates a new SKU, so the reservations of earlier sales stay in the cluster until they expire.
+func (p *stockadePeer) ResetStock(ctx context.Context, units int) error {
 	p.sale.Add(1)
 	return p.servers.createSKU(ctx, p.sku(), units)
 }
@@ -163,7 +163,7 @@ func (p *stockadePeer) Stock(ctx context.Context, units int) error {
 func (p *stockadePeer) Reserve(ctx context.Context, order string) (Outcome, error) {
 	sku := p.sku()
 	request := fmt.Sprintf(`{"sku":%q,"quantity":1,"reference":%q}`, sku, order)
-	status, body, err := send(ctx, p.client, http.MethodPost, p.nextNode()+"/v1/reservations", sku+":"+order, request)
+	status, body, err := sendHTTP(ctx, p.client, http.MethodPost, p.nextNode()+"/v1/reservations", sku+":"+order, request)
 	if err != nil {
 		return 0, err
 	}
@@ -177,23 +177,23 @@ func (p *stockadePeer) Reserve(ctx context.Context, order string) (Outcome, erro
 	if json.Unmarshal(body, &problem) == nil && problem.Code == "insufficient-stock" {
 		return SoldOut, nil
 	}
-	return 0, fmt.Errorf("%w: %d %s", errAnswer, status, body)
+	return 0, fmt.Errorf("%w: %d %s", errUnexpectedResponse, status, body)
 }
 
 // connect opens a connection to a data port. ReadState cannot do that, because it uses the admin port.
 func (p *stockadePeer) connect(ctx context.Context) error {
-	_, _, err := send(ctx, p.client, http.MethodGet, p.nextNode()+"/v1/skus/"+p.sku()+"/availability", "", "")
+	_, _, err := sendHTTP(ctx, p.client, http.MethodGet, p.nextNode()+"/v1/skus/"+p.sku()+"/availability", "", "")
 	return err
 }
 
-// Count implements Peer. It lists the open reservations, so a duplicate counts as a second unit of its order.
-func (p *stockadePeer) Count(ctx context.Context) (Count, error) {
+// ReadState implements Peer. It lists the open reservations, so a duplicate counts as a second unit of its order.
+func (p *stockadePeer) ReadState(ctx context.Context) (StockState, error) {
 	path := "/v1/skus/" + p.sku()
 	var stock struct{ Available int }
 	if err := p.servers.getAdmin(ctx, path+"?consistency=strong", &stock); err != nil {
-		return Count{}, err
+		return StockState{}, err
 	}
-	count := Count{Left: stock.Available, Orders: make(map[string]int)}
+	count := StockState{Available: stock.Available, Orders: make(map[string]int)}
 	for query := (url.Values{"limit": {"1000"}}); ; {
 		var page struct {
 			Data []struct {
@@ -203,7 +203,7 @@ func (p *stockadePeer) Count(ctx context.Context) (Count, error) {
 			Next string `json:"next_cursor"`
 		}
 		if err := p.servers.getAdmin(ctx, path+"/reservations?"+query.Encode(), &page); err != nil {
-			return Count{}, err
+			return StockState{}, err
 		}
 		for _, reservation := range page.Data {
 			for _, line := range reservation.Lines {

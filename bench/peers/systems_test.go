@@ -27,19 +27,19 @@ type system struct {
 	name    string
 	launch  func(context.Context) error // starts the servers, and sets addr and reserve
 	addr    string
-	reserve protocol
+	request requestTemplate
 }
 
-func (b *bench) newSystem(name string, over transport) *system {
-	s := &system{Servers: servers(b, 0), name: name + " " + string(over)}
-	if over == withTLS {
+func (b *benchmark) newSystem(name string, transportKind transport) *system {
+	s := &system{Servers: startTestServers(b, 0), name: name + " " + string(transportKind)}
+	if transportKind == withTLS {
 		s.certs = b.certs
 	}
 	return s
 }
 
 // startAll starts systems concurrently, waits until they are ready, and returns a function that stops them.
-func (b *bench) startAll(systems ...*system) (stop func()) {
+func (b *benchmark) startAll(systems ...*system) (stop func()) {
 	b.Helper()
 	errs := make([]error, len(systems))
 	var started sync.WaitGroup
@@ -63,9 +63,9 @@ func (b *bench) startAll(systems ...*system) (stop func()) {
 
 // connect opens connections to a system. It sends one request on each, which ensures that the server has finished
 // its part of the handshakes too. The caller must close the client.
-func (b *bench) connect(s *system, connections int) *client {
+func (b *benchmark) connect(s *system, connections int) *loadClient {
 	b.Helper()
-	c, err := s.reserve.connect(connections, s.clientTLS(), s.addr)
+	c, err := s.request.connect(connections, s.clientTLS(), s.addr)
 	b.must(err)
 	_, err = c.saturate(0)
 	b.must(err)
@@ -73,11 +73,11 @@ func (b *bench) connect(s *system, connections int) *client {
 }
 
 // warmUpAll runs each system at full load for one turn, without measuring it.
-func (b *bench) warmUpAll(systems ...*system) {
+func (b *benchmark) warmUpAll(systems ...*system) {
 	b.Helper()
 	for _, s := range systems {
-		c := b.connect(s, connections[0])
-		_, err := c.saturate(turn)
+		c := b.connect(s, connectionCounts[0])
+		_, err := c.saturate(turnDuration)
 		c.close()
 		b.must(err)
 	}
@@ -85,23 +85,23 @@ func (b *bench) warmUpAll(systems ...*system) {
 
 // stockadeSystem returns a three-node cluster. With TLS, it is the production setup: the nodes also use TLS among
 // themselves, and every request has a bearer token.
-func (b *bench) stockadeSystem(of build, over transport) *system {
-	s := b.newSystem(of.label+"Stockade", over)
+func (b *benchmark) stockadeSystem(binary build, transportKind transport) *system {
+	s := b.newSystem(binary.label+"Stockade", transportKind)
 	s.launch = func(ctx context.Context) error {
-		if err := s.startNodes(ctx, of.program, 3); err != nil {
+		if err := s.startNodes(ctx, binary.program, 3); err != nil {
 			return err
 		}
 		s.addr = s.StockadeAddrs[0]
-		s.reserve = reserve
+		s.request = reserveRequest
 		if err := s.createSKU(ctx, "demo", hotUnits); err != nil {
 			return err
 		}
-		if over == withTLS {
-			if err := s.useToken(ctx, of.program); err != nil {
+		if transportKind == withTLS {
+			if err := s.useToken(ctx, binary.program); err != nil {
 				return err
 			}
 		}
-		return s.await(ctx, s.leadersSettled)
+		return s.await(ctx, s.checkLeadersStable)
 	}
 	return s
 }
@@ -116,15 +116,15 @@ func (s *system) useToken(ctx context.Context, program string) error {
 	if err != nil {
 		return fmt.Errorf("create a token: %w: %s", err, &stderr)
 	}
-	s.reserve = reserve.withHeader("Authorization: Bearer " + strings.TrimSpace(string(token)))
+	s.request = reserveRequest.withHeader("Authorization: Bearer " + strings.TrimSpace(string(token)))
 
-	anonymous, err := reserve.connect(1, s.clientTLS(), s.addr)
+	anonymous, err := reserveRequest.connect(1, s.clientTLS(), s.addr)
 	if err != nil {
 		return err
 	}
 	defer anonymous.close()
 	_, err = anonymous.saturate(0)
-	response := string(anonymous.conns[0].answer)
+	response := string(anonymous.conns[0].response)
 	if !strings.HasPrefix(response, "HTTP/1.1 401") {
 		return errors.Join(fmt.Errorf("a request without a token got %q, expected status 401", response), err)
 	}
@@ -132,21 +132,21 @@ func (s *system) useToken(ctx context.Context, program string) error {
 }
 
 // peerSystems returns Redis and Valkey, each with two replicas.
-func (b *bench) peerSystems(over transport) []*system {
+func (b *benchmark) peerSystems(transportKind transport) []*system {
 	var systems []*system
 	for _, name := range []string{"Redis", "Valkey"} {
-		s := b.newSystem(name, over)
+		s := b.newSystem(name, transportKind)
 		s.launch = func(ctx context.Context) error {
-			if err := s.startLikeRedis(ctx, strings.ToLower(name), true); err != nil {
+			if err := s.startRedisCompatible(ctx, strings.ToLower(name), true); err != nil {
 				return err
 			}
 			s.addr = s.RedisAddr
-			s.reserve = scripts(1, true)
-			peer, err := openLua(ctx, s.Servers)
+			s.request = redisScriptTemplate(1, true)
+			peer, err := openRedisLua(ctx, s.Servers)
 			if err != nil {
 				return err
 			}
-			return peer.Stock(ctx, hotUnits)
+			return peer.ResetStock(ctx, hotUnits)
 		}
 		systems = append(systems, s)
 	}
@@ -154,25 +154,25 @@ func (b *bench) peerSystems(over transport) []*system {
 }
 
 // socketSystem returns a server that only reads and writes its sockets.
-func (b *bench) socketSystem(over transport) *system {
-	s := b.newSystem("socket server", over)
+func (b *benchmark) socketSystem(transportKind transport) *system {
+	s := b.newSystem("socket server", transportKind)
 	s.launch = func(ctx context.Context) error {
 		ports, err := freePorts(1)
 		if err != nil {
 			return err
 		}
 		s.addr = "127.0.0.1:" + ports[0]
-		s.reserve = reserve
+		s.request = reserveRequest
 		args := []string{"-port", ports[0]}
-		if over == withTLS {
+		if transportKind == withTLS {
 			args = append(args, "-certs", s.certs.nodeDir(0))
 		}
-		cmd := exec.Command(filepath.Join(b.programs, "socketserver"), args...)
-		if err := s.start("socketserver", cmd); err != nil {
+		cmd := exec.Command(filepath.Join(b.programDir, "socketserver"), args...)
+		if err := s.startProcess("socketserver", cmd); err != nil {
 			return err
 		}
 		return s.await(ctx, func(context.Context) error {
-			c, err := s.reserve.connect(1, s.clientTLS(), s.addr)
+			c, err := s.request.connect(1, s.clientTLS(), s.addr)
 			if err == nil {
 				c.close()
 			}

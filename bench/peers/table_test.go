@@ -7,25 +7,25 @@ import (
 )
 
 // resultTable has one row per measurement, in the order in which they were first recorded.
-type table struct{ rows []*row }
+type resultTable struct{ rows []*resultRow }
 
-type row struct {
+type resultRow struct {
 	name   string
 	target target
-	values sample
+	values samples
 }
 
 // samples contains the value of a measurement in each round.
-type sample []float64
+type samples []float64
 
-func (s sample) median() float64 {
+func (s samples) median() float64 {
 	v := slices.Sorted(slices.Values(s))
 	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
 }
 
 // String formats the median, the minimum and the maximum.
-func (s sample) String() string {
-	return fmt.Sprintf("%s (%s..%s)", figure(s.median()), figure(slices.Min(s)), figure(slices.Max(s)))
+func (s samples) String() string {
+	return fmt.Sprintf("%s (%s..%s)", formatValue(s.median()), formatValue(slices.Min(s)), formatValue(slices.Max(s)))
 }
 
 // target is the bound that a measurement should meet. The zero value means that there is no target.
@@ -34,7 +34,7 @@ type target struct {
 	value float64
 }
 
-var none target
+var noTarget target
 
 func atLeast(v float64) target { return target{"≥", v} }
 func atMost(v float64) target  { return target{"≤", v} }
@@ -42,8 +42,8 @@ func atMost(v float64) target  { return target{"≤", v} }
 // alwaysZero is the target of a count that must be zero in every round, not only in the median.
 var alwaysZero = target{"always", 0}
 
-// met reports whether the values meet the target.
-func (t target) met(values sample) bool {
+// isMetBy reports whether the values meet the target.
+func (t target) isMetBy(values samples) bool {
 	switch t.bound {
 	case "≥":
 		return values.median() >= t.value
@@ -54,27 +54,27 @@ func (t target) met(values sample) bool {
 }
 
 // record adds a value to the row with the formatted name, and creates the row if necessary.
-func (t *table) note(target target, v float64, format string, args ...any) {
+func (t *resultTable) record(target target, v float64, format string, args ...any) {
 	name := fmt.Sprintf(format, args...)
-	i := slices.IndexFunc(t.rows, func(r *row) bool { return r.name == name })
+	i := slices.IndexFunc(t.rows, func(r *resultRow) bool { return r.name == name })
 	if i < 0 {
 		i = len(t.rows)
-		t.rows = append(t.rows, &row{name: name, target: target})
+		t.rows = append(t.rows, &resultRow{name: name, target: target})
 	}
 	t.rows[i].values = append(t.rows[i].values, v)
 }
 
 // String formats the rows as two Markdown tables: the measurements that have a target, and the others.
-func (t *table) String() string {
+func (t *resultTable) String() string {
 	var with, without strings.Builder
 	for _, r := range t.rows {
 		figures := fmt.Sprintf("| %s | %s |", r.name, r.values)
-		if r.target == none {
+		if r.target == noTarget {
 			fmt.Fprintln(&without, figures)
 			continue
 		}
 		missed := ""
-		if !r.target.met(r.values) {
+		if !r.target.isMetBy(r.values) {
 			missed = ", **missed**"
 		}
 		fmt.Fprintf(&with, "%s %s %v%s |\n", figures, r.target.bound, r.target.value, missed)
@@ -90,7 +90,7 @@ func (t *table) String() string {
 }
 
 // formatValue formats a value with three significant digits, but keeps all digits before the decimal point.
-func figure(v float64) string {
+func formatValue(v float64) string {
 	if v >= 100 {
 		return fmt.Sprintf("%.0f", v)
 	}

@@ -16,8 +16,8 @@ const (
 	marginTop, marginBottom         = 12, 32
 	plotWidth, plotHeight           = chartWidth - marginLeft - marginRight, chartHeight - marginTop - marginBottom
 	gridLines                       = 4
-	ticksX                          = 8
-	bottom                  float64 = marginTop + plotHeight
+	timeAxisTicks                   = 8
+	plotBottom              float64 = marginTop + plotHeight
 )
 
 // series is one line or one layer of a chart.
@@ -34,7 +34,7 @@ type axis struct {
 }
 
 // fractionOf returns the position of v on the axis, from 0 at the low end to 1 at the high end.
-func (a axis) part(v float64) float64 {
+func (a axis) fractionOf(v float64) float64 {
 	if a.log {
 		return math.Log(max(v, a.low)/a.low) / math.Log(a.high/a.low)
 	}
@@ -42,7 +42,7 @@ func (a axis) part(v float64) float64 {
 }
 
 // linearAxisUpTo returns an axis from 0 to a round number that is at least v.
-func upTo(v float64) axis {
+func linearAxisUpTo(v float64) axis {
 	if v <= 0 {
 		return axis{0, 1, false}
 	}
@@ -67,24 +67,24 @@ func newCanvas(title string, x, y axis) *canvas {
 	return c
 }
 
-func (c *canvas) at(x, y float64) (px, py float64) {
-	return marginLeft + plotWidth*c.x.part(x), bottom - plotHeight*c.y.part(y)
+func (c *canvas) toPixels(x, y float64) (px, py float64) {
+	return marginLeft + plotWidth*c.x.fractionOf(x), plotBottom - plotHeight*c.y.fractionOf(y)
 }
 
 // drawGridLine draws a horizontal grid line with a label.
-func (c *canvas) gridY(v float64, label string) {
-	_, y := c.at(c.x.low, v)
+func (c *canvas) drawGridLine(v float64, label string) {
+	_, y := c.toPixels(c.x.low, v)
 	fmt.Fprintf(c, `<line class="grid" x1="%d" x2="%d" y1="%.1f" y2="%.1f"/><text class="label" x="%d" y="%.1f" text-anchor="end">%s</text>`,
 		marginLeft, marginLeft+plotWidth, y, y, marginLeft-8, y+4, label)
 }
 
-func (c *canvas) labelX(v float64, label string) {
-	x, _ := c.at(v, c.y.low)
-	fmt.Fprintf(c, `<text class="label" x="%.1f" y="%.1f" text-anchor="middle">%s</text>`, x, bottom+20, label)
+func (c *canvas) drawXLabel(v float64, label string) {
+	x, _ := c.toPixels(v, c.y.low)
+	fmt.Fprintf(c, `<text class="label" x="%.1f" y="%.1f" text-anchor="middle">%s</text>`, x, plotBottom+20, label)
 }
 
 // drawLine draws a series as a line, with gaps where its value is 0.
-func (c *canvas) line(class string, xs, ys []float64) {
+func (c *canvas) drawLine(class string, xs, ys []float64) {
 	var points []string
 	end := func() {
 		if len(points) == 1 {
@@ -100,50 +100,50 @@ func (c *canvas) line(class string, xs, ys []float64) {
 			end()
 			continue
 		}
-		x, y := c.at(xs[i], ys[i])
+		x, y := c.toPixels(xs[i], ys[i])
 		points = append(points, fmt.Sprintf("%.1f,%.1f", x, y))
 	}
 	end()
 }
 
 // fillArea fills the area between two series.
-func (c *canvas) area(class string, xs, from, to []float64) {
+func (c *canvas) fillArea(class string, xs, from, to []float64) {
 	var points []string
 	for i := range xs {
-		x, y := c.at(xs[i], to[i])
+		x, y := c.toPixels(xs[i], to[i])
 		points = append(points, fmt.Sprintf("%.1f,%.1f", x, y))
 	}
 	for i := len(xs) - 1; i >= 0; i-- {
-		x, y := c.at(xs[i], from[i])
+		x, y := c.toPixels(xs[i], from[i])
 		points = append(points, fmt.Sprintf("%.1f,%.1f", x, y))
 	}
 	fmt.Fprintf(c, `<polygon class="area %s" points="%s"/>`, class, strings.Join(points, " "))
 }
 
-func (c *canvas) end() template.HTML {
+func (c *canvas) finish() template.HTML {
 	c.WriteString(`</svg>`)
 	return template.HTML(c.String())
 }
 
 // drawLinearGrid draws the grid lines and labels of a chart with a linear y-axis.
-func (c *canvas) grid() {
+func (c *canvas) drawLinearGrid() {
 	for i := range gridLines + 1 {
 		v := c.y.high * float64(i) / gridLines
-		c.gridY(v, number(v))
+		c.drawGridLine(v, formatNumber(v))
 	}
-	c.seconds()
+	c.drawTimeLabels()
 }
 
 // drawTimeLabels labels the time axis at round numbers of seconds.
-func (c *canvas) seconds() {
-	step := upTo(c.x.high / ticksX).high
+func (c *canvas) drawTimeLabels() {
+	step := linearAxisUpTo(c.x.high / timeAxisTicks).high
 	for v := 0.0; v <= c.x.high; v += step {
-		c.labelX(v, number(v)+" s")
+		c.drawXLabel(v, formatNumber(v)+" s")
 	}
 }
 
 // stackedAreaChart returns a chart of stacked series. The x values are in seconds.
-func stacked(title string, xs []float64, all []series) template.HTML {
+func stackedAreaChart(title string, xs []float64, all []series) template.HTML {
 	sums := make([]float64, len(xs))
 	layers := [][]float64{append([]float64(nil), sums...)}
 	highest := 0.0
@@ -154,17 +154,17 @@ func stacked(title string, xs []float64, all []series) template.HTML {
 		}
 		layers = append(layers, append([]float64(nil), sums...))
 	}
-	c := newCanvas(title, axis{low: 0, high: max(1, xs[len(xs)-1])}, upTo(highest))
-	c.grid()
+	c := newCanvas(title, axis{low: 0, high: max(1, xs[len(xs)-1])}, linearAxisUpTo(highest))
+	c.drawLinearGrid()
 	for i, s := range all {
-		c.area(s.class, xs, layers[i], layers[i+1])
+		c.fillArea(s.class, xs, layers[i], layers[i+1])
 	}
-	return c.end()
+	return c.finish()
 }
 
 // latencyLineChart returns a chart of latencies in milliseconds on a logarithmic axis. The x values are in seconds.
 // It returns "" if no series has a positive value.
-func lines(title string, xs []float64, all []series) template.HTML {
+func latencyLineChart(title string, xs []float64, all []series) template.HTML {
 	low, high := math.Inf(1), 0.0
 	for _, s := range all {
 		for _, v := range s.y {
@@ -176,17 +176,17 @@ func lines(title string, xs []float64, all []series) template.HTML {
 	if high == 0 {
 		return ""
 	}
-	c := newCanvas(title, axis{low: 0, high: max(1, xs[len(xs)-1])}, decades(low, high))
-	c.logGrid()
-	c.seconds()
+	c := newCanvas(title, axis{low: 0, high: max(1, xs[len(xs)-1])}, logAxisAround(low, high))
+	c.drawLogGrid()
+	c.drawTimeLabels()
 	for _, s := range all {
-		c.line(s.class, xs, s.y)
+		c.drawLine(s.class, xs, s.y)
 	}
-	return c.end()
+	return c.finish()
 }
 
 // logAxisAround returns a logarithmic axis that includes low and high, and that starts and ends at powers of ten.
-func decades(low, high float64) axis {
+func logAxisAround(low, high float64) axis {
 	a := axis{math.Pow(10, math.Floor(math.Log10(low))), math.Pow(10, math.Ceil(math.Log10(high))), true}
 	if a.low == a.high {
 		a.high *= 10
@@ -194,15 +194,15 @@ func decades(low, high float64) axis {
 	return a
 }
 
-func (c *canvas) logGrid() {
+func (c *canvas) drawLogGrid() {
 	for v := c.y.low; v <= c.y.high*1.001; v *= 10 {
-		c.gridY(v, number(v))
+		c.drawGridLine(v, formatNumber(v))
 	}
 }
 
 // percentileChart returns a chart of latencies by percentile. Most of its width is given to the percentiles near
 // 100.
-func distribution(title string, percentiles, ms []float64) template.HTML {
+func percentileChart(title string, percentiles, ms []float64) template.HTML {
 	ends := 1.0
 	for _, p := range percentiles {
 		if p < 100 {
@@ -216,13 +216,13 @@ func distribution(title string, percentiles, ms []float64) template.HTML {
 			xs[i] = math.Log10(100 / (100 - p))
 		}
 	}
-	c := newCanvas(title, axis{low: 0, high: ends}, decades(max(ms[0], 1e-3), ms[len(ms)-1]))
-	c.logGrid()
+	c := newCanvas(title, axis{low: 0, high: ends}, logAxisAround(max(ms[0], 1e-3), ms[len(ms)-1]))
+	c.drawLogGrid()
 	for i, name := range []string{"0", "90", "99", "99.9", "99.99", "99.999", "99.9999"} {
 		if float64(i) <= ends {
-			c.labelX(float64(i), name+" %")
+			c.drawXLabel(float64(i), name+" %")
 		}
 	}
-	c.line("accepted", xs, ms)
-	return c.end()
+	c.drawLine("accepted", xs, ms)
+	return c.finish()
 }

@@ -12,8 +12,8 @@ import (
 //go:embed page.html
 var pageText string
 
-var page = template.Must(template.New("report").Funcs(template.FuncMap{
-	"number": number, "thousands": thousands, "words": words, "counted": counted,
+var pageTemplate = template.Must(template.New("report").Funcs(template.FuncMap{
+	"number": formatNumber, "thousands": formatThousands, "words": underscoresToSpaces, "counted": formatCount,
 	"percent": func(v float64) float64 { return 100 * v },
 }).Parse(pageText))
 
@@ -33,26 +33,26 @@ var outcomeSeries = []series{
 
 // WriteHTML writes a result as a page without scripts or external resources.
 func HTML(w io.Writer, r *bench.Result) error {
-	d := pageData{Result: r, How: how(&r.Settings), Machine: machine(&r.Machine), Proof: ProofLine(&r.Proof)}
+	d := pageData{Result: r, How: describeLoad(&r.Settings), Machine: describeMachine(&r.Machine), Proof: ProofLine(&r.Proof)}
 	if n := len(r.Windows); n > 0 {
-		d.charts(r.Windows)
+		d.drawTimeCharts(r.Windows)
 	}
-	if l, _ := find(r, "reserve", "accepted"); len(l.Curve) > 1 {
+	if l, _ := findOutcome(r, "reserve", "accepted"); len(l.Curve) > 1 {
 		var percentiles, ms []float64
 		for _, p := range l.Curve {
 			percentiles, ms = append(percentiles, p.Percentile), append(ms, p.Ms)
 		}
-		d.Dist = distribution("Latency of accepted reservations by percentile", percentiles, ms)
+		d.Dist = percentileChart("Latency of accepted reservations by percentile", percentiles, ms)
 	}
-	if err := page.Execute(w, &d); err != nil {
+	if err := pageTemplate.Execute(w, &d); err != nil {
 		return fmt.Errorf("write the report: %w", err)
 	}
 	return nil
 }
 
 // drawTimeCharts draws the throughput and the latency over time. It omits an incomplete last window.
-func (d *pageData) charts(windows []bench.Window) {
-	if n := len(windows); n > 1 && windows[n-1].Seconds < fullWindow {
+func (d *pageData) drawTimeCharts(windows []bench.Window) {
+	if n := len(windows); n > 1 && windows[n-1].Seconds < minWindowSeconds {
 		windows = windows[:n-1]
 	}
 	var at []float64
@@ -77,8 +77,8 @@ func (d *pageData) charts(windows []bench.Window) {
 			}
 		}
 	}
-	d.Rates = stacked("Reservations per second", at, rates)
-	d.Latency = lines("Latency of accepted reservations", at, p)
+	d.Rates = stackedAreaChart("Reservations per second", at, rates)
+	d.Latency = latencyLineChart("Latency of accepted reservations", at, p)
 }
 
 // Name returns the name of the series, for the template.

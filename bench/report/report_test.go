@@ -16,7 +16,7 @@ import (
 )
 
 // sampleResult returns a result that has data in every part.
-func sample() *bench.Result {
+func sampleResult() *bench.Result {
 	r := &bench.Result{
 		Format: bench.ResultFormat, Started: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Seconds: 3.2,
 		Settings: bench.Settings{Workload: "sellout", Arrivals: bench.Poisson, Rate: 5000, Connections: 64, SKUs: 1, Stock: 100, Batch: 1},
@@ -42,7 +42,7 @@ func sample() *bench.Result {
 
 // TestText checks the text report of a successful run and of a failed run.
 func TestText(t *testing.T) {
-	r := sample()
+	r := sampleResult()
 	text := func() string {
 		var b bytes.Buffer
 		if err := Text(&b, r); err != nil {
@@ -75,7 +75,7 @@ func TestText(t *testing.T) {
 // TestHTML checks that the page is well formed, has all charts, loads no external resources, and escapes its data.
 func TestHTML(t *testing.T) {
 	var b bytes.Buffer
-	if err := HTML(&b, sample()); err != nil {
+	if err := HTML(&b, sampleResult()); err != nil {
 		t.Fatal(err)
 	}
 	page := b.String()
@@ -105,15 +105,15 @@ func TestHTML(t *testing.T) {
 	}
 }
 
-var lonePoint = regexp.MustCompile(`<polyline [^>]*points="[^ "]*"`)
+var singlePointLine = regexp.MustCompile(`<polyline [^>]*points="[^ "]*"`)
 
 // TestLatencyChartHasGaps checks that the latency lines have a gap for a second without accepted reservations, and
 // that a single second between gaps is drawn as a dot.
-func TestNoLatencyWhereNothingWasAccepted(t *testing.T) {
-	r := sample()
+func TestLatencyChartHasGaps(t *testing.T) {
+	r := sampleResult()
 	r.Windows[1] = bench.Window{At: 1, Seconds: 1, Outcomes: map[string]int64{"sold_out": 100}}
 	var b bytes.Buffer
-	if err := HTML(&b, r); err != nil || strings.Count(b.String(), `class="line p50"`) != 2 || lonePoint.MatchString(b.String()) {
+	if err := HTML(&b, r); err != nil || strings.Count(b.String(), `class="line p50"`) != 2 || singlePointLine.MatchString(b.String()) {
 		t.Errorf("got the error %v, want a page with two p50 lines of at least two points each:\n%s", err, b.String())
 	}
 }
@@ -121,7 +121,7 @@ func TestNoLatencyWhereNothingWasAccepted(t *testing.T) {
 // TestCSV checks that the CSV report has a heading and one row per window.
 func TestCSV(t *testing.T) {
 	var b bytes.Buffer
-	if err := CSV(&b, sample()); err != nil {
+	if err := CSV(&b, sampleResult()); err != nil {
 		t.Fatal(err)
 	}
 	rows, err := csv.NewReader(&b).ReadAll()
@@ -149,7 +149,7 @@ objectives:
 		t.Fatal(err)
 	}
 	var passed []bool
-	verdicts := Check(sample(), o)
+	verdicts := Check(sampleResult(), o)
 	for _, v := range verdicts {
 		passed = append(passed, v.Pass)
 	}
@@ -172,7 +172,7 @@ objectives:
 }
 
 // TestInvalidObjectives checks that the error for an invalid file names the mistake.
-func TestBadObjectives(t *testing.T) {
+func TestInvalidObjectives(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                    "empty",
 		"objectives: []":                      "0 objectives",
@@ -193,7 +193,7 @@ func TestBadObjectives(t *testing.T) {
 
 // These constants limit the memory for parsing objectives. The YAML parser allocates about 760 bytes for each "["
 // of a deeply nested list. It rejects repeated aliases after allocating about 250 KiB.
-const yamlPerByte, yamlAlways = 1536, 512 << 10
+const yamlAllocPerByte, yamlBaseAlloc = 1536, 512 << 10
 
 // FuzzReadObjectives checks that any input gives either an error or usable objectives.
 func FuzzReadObjectives(f *testing.F) {
@@ -205,17 +205,17 @@ func FuzzReadObjectives(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var o Objectives
 		var err error
-		fuzzing.InProportion(t, text, yamlPerByte, yamlAlways, func() { o, err = ReadObjectives(text) })
-		if err == nil && len(Check(sample(), o)) != len(o.Objectives) {
+		fuzzing.InProportion(t, text, yamlAllocPerByte, yamlBaseAlloc, func() { o, err = ReadObjectives(text) })
+		if err == nil && len(Check(sampleResult(), o)) != len(o.Objectives) {
 			t.Error("Check did not return one verdict per objective")
 		}
 	})
 }
 
 // TestFormatNumber checks the rounding and the thousands separators.
-func TestNumbers(t *testing.T) {
+func TestFormatNumber(t *testing.T) {
 	for v, want := range map[float64]string{0: "0", 1: "1", 1234567: "1,234,567", -1234: "-1,234", 1234.5: "1,235", 123.4: "123", 12.34: "12.3", 1.234: "1.23", 0.01234: "0.0123"} {
-		if got := number(v); got != want {
+		if got := formatNumber(v); got != want {
 			t.Errorf("formatNumber(%v) = %s, want %s", v, got, want)
 		}
 	}

@@ -62,7 +62,7 @@ func (o *Objective) validate() error {
 	if o.AtMost == nil && o.AtLeast == nil {
 		return fmt.Errorf("%s requires at_most, at_least or both", o.Measure)
 	}
-	if _, _, err := measure(&bench.Result{}, o.Measure); err != nil {
+	if _, _, err := evaluateMeasure(&bench.Result{}, o.Measure); err != nil {
 		return err
 	}
 	if o.Name == "" {
@@ -85,11 +85,11 @@ type Verdict struct {
 // order.
 func Check(r *bench.Result, o Objectives) []Verdict {
 	verdicts := make([]Verdict, 0, len(o.Objectives))
-	for _, one := range o.Objectives {
-		v := Verdict{Name: one.Name, Measure: one.Measure, AtMost: one.AtMost, AtLeast: one.AtLeast}
-		if value, ok, err := measure(r, one.Measure); err == nil && ok {
+	for _, objective := range o.Objectives {
+		v := Verdict{Name: objective.Name, Measure: objective.Measure, AtMost: objective.AtMost, AtLeast: objective.AtLeast}
+		if value, ok, err := evaluateMeasure(r, objective.Measure); err == nil && ok {
 			v.Value = &value
-			v.Pass = (one.AtMost == nil || value <= *one.AtMost) && (one.AtLeast == nil || value >= *one.AtLeast)
+			v.Pass = (objective.AtMost == nil || value <= *objective.AtMost) && (objective.AtLeast == nil || value >= *objective.AtLeast)
 		}
 		verdicts = append(verdicts, v)
 	}
@@ -97,7 +97,7 @@ func Check(r *bench.Result, o Objectives) []Verdict {
 }
 
 // runMeasures maps the name of each measure that describes a whole run to the function that computes it.
-var plain = map[string]func(r *bench.Result) float64{
+var runMeasures = map[string]func(r *bench.Result) float64{
 	"rates.offered":          func(r *bench.Result) float64 { return r.Rates.Offered },
 	"rates.answered":         func(r *bench.Result) float64 { return r.Rates.Answered },
 	"rates.accepted":         func(r *bench.Result) float64 { return r.Rates.Accepted },
@@ -107,13 +107,13 @@ var plain = map[string]func(r *bench.Result) float64{
 	"proof.duplicates":       func(r *bench.Result) float64 { return float64(r.Proof.Duplicates) },
 	"proof.stranded":         func(r *bench.Result) float64 { return float64(r.Proof.Stranded) },
 	"proof.unknown":          func(r *bench.Result) float64 { return float64(r.Proof.Unknown) },
-	"proof.holds":            func(r *bench.Result) float64 { return flag(r.Proof.Holds()) },
-	"driver.limited":         func(r *bench.Result) float64 { return flag(r.Driver.Limit != "") },
+	"proof.holds":            func(r *bench.Result) float64 { return boolToFloat(r.Proof.Holds()) },
+	"driver.limited":         func(r *bench.Result) float64 { return boolToFloat(r.Driver.Limit != "") },
 	"windows.worst_p99_ms":   worstP99,
-	"windows.least_accepted": leastAccepted,
+	"windows.least_accepted": lowestAcceptedRate,
 }
 
-func flag(yes bool) float64 {
+func boolToFloat(yes bool) float64 {
 	if yes {
 		return 1
 	}
@@ -128,14 +128,14 @@ func worstP99(r *bench.Result) (worst float64) {
 }
 
 // minWindowSeconds is the length from which a window counts as complete. The last window of a run may be shorter.
-const fullWindow = 0.9
+const minWindowSeconds = 0.9
 
-func leastAccepted(r *bench.Result) float64 {
+func lowestAcceptedRate(r *bench.Result) float64 {
 	least, found := 0.0, false
 	for i := range r.Windows {
 		w := &r.Windows[i]
-		rate := float64(w.Outcomes[bench.Accepted.String()]) / max(w.Seconds, fullWindow)
-		if w.Seconds >= fullWindow && (!found || rate < least) {
+		rate := float64(w.Outcomes[bench.Accepted.String()]) / max(w.Seconds, minWindowSeconds)
+		if w.Seconds >= minWindowSeconds && (!found || rate < least) {
 			least, found = rate, true
 		}
 	}
@@ -143,7 +143,7 @@ func leastAccepted(r *bench.Result) float64 {
 }
 
 // latencyMeasures maps the name of each latency statistic to the function that reads it.
-var latencies = map[string]func(l *bench.OutcomeLatency) float64{
+var latencyMeasures = map[string]func(l *bench.OutcomeLatency) float64{
 	"mean_ms": func(l *bench.OutcomeLatency) float64 { return l.Mean },
 	"p50_ms":  func(l *bench.OutcomeLatency) float64 { return l.P50 },
 	"p90_ms":  func(l *bench.OutcomeLatency) float64 { return l.P90 },
@@ -159,17 +159,17 @@ var (
 
 // MeasuresHelp returns a list of all measures for a help text.
 func Measures() string {
-	return "  " + strings.Join(slices.Sorted(maps.Keys(plain)), "\n  ") + `
+	return "  " + strings.Join(slices.Sorted(maps.Keys(runMeasures)), "\n  ") + `
   OPERATION.OUTCOME.STATISTIC
     OPERATION: ` + strings.Join(operationNames, ", ") + `
     OUTCOME: ` + strings.Join(outcomeNames, ", ") + `
-    STATISTIC: count, share, ` + strings.Join(slices.Sorted(maps.Keys(latencies)), ", ")
+    STATISTIC: count, share, ` + strings.Join(slices.Sorted(maps.Keys(latencyMeasures)), ", ")
 }
 
 // evaluateMeasure returns the value of a named measure in a result. ok is false if the measure is a latency of
 // requests that did not occur. It returns an error if the name is unknown.
-func measure(r *bench.Result, name string) (value float64, ok bool, err error) {
-	if f := plain[name]; f != nil {
+func evaluateMeasure(r *bench.Result, name string) (value float64, ok bool, err error) {
+	if f := runMeasures[name]; f != nil {
 		return f(r), true, nil
 	}
 	unknown := fmt.Errorf("unknown measure %q: run \"stockade bench check --help\" to list the measures", name)
@@ -177,8 +177,8 @@ func measure(r *bench.Result, name string) (value float64, ok bool, err error) {
 	if len(parts) != 3 || !slices.Contains(operationNames, parts[0]) || !slices.Contains(outcomeNames, parts[1]) {
 		return 0, false, unknown
 	}
-	l, all := find(r, parts[0], parts[1])
-	switch f := latencies[parts[2]]; {
+	l, all := findOutcome(r, parts[0], parts[1])
+	switch f := latencyMeasures[parts[2]]; {
 	case parts[2] == "count":
 		return float64(l.Count), true, nil
 	case parts[2] == "share":
@@ -192,7 +192,7 @@ func measure(r *bench.Result, name string) (value float64, ok bool, err error) {
 
 // findOutcome returns the statistics of the requests with the given operation and outcome. It also returns the
 // total number of requests of that operation.
-func find(r *bench.Result, operation, outcome string) (found bench.OutcomeLatency, all int64) {
+func findOutcome(r *bench.Result, operation, outcome string) (found bench.OutcomeLatency, all int64) {
 	for i := range r.Operations {
 		if r.Operations[i].Name != operation {
 			continue
@@ -215,25 +215,25 @@ func WriteVerdicts(w io.Writer, verdicts []Verdict) (pass bool) {
 		if !v.Pass {
 			word, pass = "FAIL", false
 		}
-		fmt.Fprintf(w, "%s  %s: %s%s\n", word, v.Name, valueOf(v), boundsOf(v))
+		fmt.Fprintf(w, "%s  %s: %s%s\n", word, v.Name, formatVerdictValue(v), formatVerdictBounds(v))
 	}
 	return pass
 }
 
-func valueOf(v Verdict) string {
+func formatVerdictValue(v Verdict) string {
 	if v.Value == nil {
 		return "no matching requests"
 	}
-	return number(*v.Value)
+	return formatNumber(*v.Value)
 }
 
-func boundsOf(v Verdict) string {
+func formatVerdictBounds(v Verdict) string {
 	var bounds []string
 	if v.AtLeast != nil {
-		bounds = append(bounds, "at least "+number(*v.AtLeast))
+		bounds = append(bounds, "at least "+formatNumber(*v.AtLeast))
 	}
 	if v.AtMost != nil {
-		bounds = append(bounds, "at most "+number(*v.AtMost))
+		bounds = append(bounds, "at most "+formatNumber(*v.AtMost))
 	}
 	return " (" + strings.Join(bounds, ", ") + ")"
 }

@@ -13,12 +13,12 @@ import (
 )
 
 // formatNumber formats a value with three significant digits, but keeps all digits before the decimal point.
-func number(v float64) string {
+func formatNumber(v float64) string {
 	switch a := math.Abs(v); {
 	case v == math.Trunc(v) && a < 1e15:
-		return thousands(int64(v))
+		return formatThousands(int64(v))
 	case a >= 1000:
-		return thousands(int64(math.Round(v)))
+		return formatThousands(int64(math.Round(v)))
 	case a >= 100:
 		return strconv.FormatFloat(v, 'f', 0, 64)
 	case a >= 10:
@@ -31,7 +31,7 @@ func number(v float64) string {
 }
 
 // formatThousands formats a number with commas as thousands separators.
-func thousands(n int64) string {
+func formatThousands(n int64) string {
 	digits := strconv.FormatInt(n, 10)
 	sign := ""
 	if n < 0 {
@@ -46,17 +46,17 @@ func thousands(n int64) string {
 // WriteText writes a result as text for a terminal.
 func Text(w io.Writer, r *bench.Result) error {
 	s := &r.Settings
-	fmt.Fprintf(w, "workload: %s for %.1f s, %s\n", s.Workload, r.Seconds, how(s))
-	fmt.Fprintf(w, "cluster: %s\n", cluster(&r.Cluster))
-	fmt.Fprintf(w, "load generator: %s\n\n", machine(&r.Machine))
+	fmt.Fprintf(w, "workload: %s for %.1f s, %s\n", s.Workload, r.Seconds, describeLoad(s))
+	fmt.Fprintf(w, "cluster: %s\n", describeCluster(&r.Cluster))
+	fmt.Fprintf(w, "load generator: %s\n\n", describeMachine(&r.Machine))
 	fmt.Fprintf(w, "reservations per second: %s accepted, %s completed, %s offered\n\n",
-		number(r.Rates.Accepted), number(r.Rates.Answered), number(r.Rates.Offered))
+		formatNumber(r.Rates.Accepted), formatNumber(r.Rates.Answered), formatNumber(r.Rates.Offered))
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintf(t, "operation\toutcome\tcount\tp50 ms\tp90 ms\tp99 ms\tp99.9 ms\tmax ms\t\n")
 	for _, op := range r.Operations {
 		for _, l := range op.Outcomes {
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", op.Name, words(l.Outcome), thousands(l.Count),
-				number(l.P50), number(l.P90), number(l.P99), number(l.P999), number(l.Max))
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", op.Name, underscoresToSpaces(l.Outcome), formatThousands(l.Count),
+				formatNumber(l.P50), formatNumber(l.P90), formatNumber(l.P99), formatNumber(l.P999), formatNumber(l.Max))
 		}
 	}
 	if err := t.Flush(); err != nil {
@@ -82,7 +82,7 @@ func ProofLine(p *bench.Proof) string {
 		word = "PROOF FAILED: "
 	}
 	line := fmt.Sprintf("%s%s of %s units reserved or confirmed; %d oversold, %d lost, %d duplicated, %d stranded", word,
-		thousands(p.Sold), thousands(p.OnHand), p.Over, p.Lost, p.Duplicates, p.Stranded)
+		formatThousands(p.Sold), formatThousands(p.OnHand), p.Over, p.Lost, p.Duplicates, p.Stranded)
 	if p.Unknown > 0 {
 		line += fmt.Sprintf(" (%d with an unknown outcome)", p.Unknown)
 	}
@@ -92,10 +92,10 @@ func ProofLine(p *bench.Proof) string {
 	return line
 }
 
-func how(s *bench.Settings) string {
+func describeLoad(s *bench.Settings) string {
 	load := fmt.Sprintf("closed loop with %d connections", s.Connections)
 	if s.Arrivals != bench.Closed {
-		load = fmt.Sprintf("open loop at %s reservations/s (%s) with up to %d connections", number(s.Rate), s.Arrivals, s.Connections)
+		load = fmt.Sprintf("open loop at %s reservations/s (%s) with up to %d connections", formatNumber(s.Rate), s.Arrivals, s.Connections)
 	}
 	if s.Batch > 1 {
 		load += fmt.Sprintf(", batches of %d", s.Batch)
@@ -106,23 +106,23 @@ func how(s *bench.Settings) string {
 	return load
 }
 
-func machine(m *bench.Machine) string {
-	return fmt.Sprintf("%s (%s), kernel %s, %s", counted(m.CPUs, "core"), m.CPU, m.Kernel, m.Go)
+func describeMachine(m *bench.Machine) string {
+	return fmt.Sprintf("%s (%s), kernel %s, %s", formatCount(m.CPUs, "core"), m.CPU, m.Kernel, m.Go)
 }
 
-func cluster(c *bench.Cluster) string {
-	return fmt.Sprintf("%s, %s, version %s", counted(c.Nodes, "node"), counted(c.Shards, "shard"), c.Version)
+func describeCluster(c *bench.Cluster) string {
+	return fmt.Sprintf("%s, %s, version %s", formatCount(c.Nodes, "node"), formatCount(c.Shards, "shard"), c.Version)
 }
 
 // formatCount formats a number with a noun, which it puts in the plural if necessary.
-func counted(n int, noun string) string {
+func formatCount(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}
 	return fmt.Sprintf("%d %s", n, noun)
 }
 
-func words(name string) string { return strings.ReplaceAll(name, "_", " ") }
+func underscoresToSpaces(name string) string { return strings.ReplaceAll(name, "_", " ") }
 
 // WriteCSV writes the windows of a result as CSV, with one row per second.
 func CSV(w io.Writer, r *bench.Result) error {

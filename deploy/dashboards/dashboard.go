@@ -53,7 +53,7 @@ type Panel struct {
 	Unit        Unit
 	Queries     []Query
 	// RedThreshold is the value from which the panel shows red. If it is nil, the panel has no threshold.
-	Bad *float64
+	RedThreshold *float64
 }
 
 // Query is a PromQL expression and the legend of its series.
@@ -75,14 +75,14 @@ const (
 type object = map[string]any
 
 // selectedDatasource refers to the Prometheus server that the user has selected at the top of the dashboard.
-var source = object{"type": "prometheus", "uid": "${datasource}"}
+var selectedDatasource = object{"type": "prometheus", "uid": "${datasource}"}
 
-var series = regexp.MustCompile(`\b(?:stockade[_:]|process_|go_)[a-z0-9_:]+\{?`)
+var metricSelectorPattern = regexp.MustCompile(`\b(?:stockade[_:]|process_|go_)[a-z0-9_:]+\{?`)
 
 // restrictToCluster limits every metric in an expression to the cluster that the user has selected at the top of
 // the dashboard.
-func ofCluster(expr string) string {
-	return series.ReplaceAllStringFunc(expr, func(name string) string {
+func restrictToCluster(expr string) string {
+	return metricSelectorPattern.ReplaceAllStringFunc(expr, func(name string) string {
 		if name, more := strings.CutSuffix(name, "{"); more {
 			return name + `{cluster="$cluster",`
 		}
@@ -92,9 +92,9 @@ func ofCluster(expr string) string {
 
 // Encode returns the dashboard as JSON for Grafana.
 func (d *Dashboard) Encode() ([]byte, error) {
-	l := layout{}
+	l := gridLayout{}
 	for _, r := range d.Rows {
-		l.row(r)
+		l.addRow(r)
 	}
 	b, err := json.MarshalIndent(object{
 		"uid": d.UID, "title": d.Title, "description": d.Description, "tags": []string{"stockade"},
@@ -102,7 +102,7 @@ func (d *Dashboard) Encode() ([]byte, error) {
 		"time": object{"from": "now-15m", "to": "now"},
 		"templating": object{"list": []object{
 			{"name": "datasource", "label": "Prometheus", "type": "datasource", "query": "prometheus"},
-			{"name": "cluster", "label": "Cluster", "type": "query", "datasource": source, "query": "label_values(stockade_build_info, cluster)", "refresh": 2, "sort": 1},
+			{"name": "cluster", "label": "Cluster", "type": "query", "datasource": selectedDatasource, "query": "label_values(stockade_build_info, cluster)", "refresh": 2, "sort": 1},
 		}},
 		"panels": l.panels,
 	}, "", "  ")
@@ -112,69 +112,69 @@ func (d *Dashboard) Encode() ([]byte, error) {
 	return append(b, '\n'), nil
 }
 
-// layout places panels on the grid, row by row.
-type layout struct {
-	panels       []object
-	x, y, height int
+// gridLayout places panels on the grid, row by row.
+type gridLayout struct {
+	panels           []object
+	x, y, lineHeight int
 }
 
-func (l *layout) row(r Row) {
-	l.newLine()
+func (l *gridLayout) addRow(r Row) {
+	l.startNewLine()
 	l.panels = append(l.panels, object{
 		"id": len(l.panels) + 1, "type": "row", "title": r.Title, "collapsed": false, "panels": []object{},
 		"gridPos": object{"x": 0, "y": l.y, "w": gridWidth, "h": 1},
 	})
 	l.y++
 	for _, p := range r.Panels {
-		l.panel(p)
+		l.addPanel(p)
 	}
 }
 
-func (l *layout) newLine() {
-	l.y += l.height
-	l.x, l.height = 0, 0
+func (l *gridLayout) startNewLine() {
+	l.y += l.lineHeight
+	l.x, l.lineHeight = 0, 0
 }
 
-func (l *layout) panel(p Panel) {
+func (l *gridLayout) addPanel(p Panel) {
 	w, h := graphWidth, graphHeight
 	if p.Kind == Stat {
 		w, h = statWidth, statHeight
 	}
 	if l.x+w > gridWidth {
-		l.newLine()
+		l.startNewLine()
 	}
 	var targets []object
 	for i, q := range p.Queries {
 		targets = append(targets, object{
-			"refId": string(rune('A' + i)), "expr": ofCluster(q.Expr), "legendFormat": q.Legend, "datasource": source,
+			"refId": string(rune('A' + i)), "expr": restrictToCluster(q.Expr), "legendFormat": q.Legend, "datasource": selectedDatasource,
 			"instant": p.Kind != Graph, "range": p.Kind == Graph,
 		})
 	}
 	steps := []object{{"color": "green", "value": nil}}
-	if p.Bad != nil {
-		steps = append(steps, object{"color": "red", "value": *p.Bad})
+	if p.RedThreshold != nil {
+		steps = append(steps, object{"color": "red", "value": *p.RedThreshold})
 	}
 	l.panels = append(l.panels, object{
 		"id": len(l.panels) + 1, "type": string(p.Kind), "title": p.Title, "description": p.Description,
-		"gridPos": object{"x": l.x, "y": l.y, "w": w, "h": h}, "datasource": source, "targets": targets,
+		"gridPos": object{"x": l.x, "y": l.y, "w": w, "h": h}, "datasource": selectedDatasource, "targets": targets,
 		"fieldConfig": object{"overrides": []object{}, "defaults": object{
 			"unit": string(p.Unit), "min": 0,
-			"color": object{"mode": colour(p)}, "thresholds": object{"mode": "absolute", "steps": steps},
+			"color": object{"mode": colorMode(p)}, "thresholds": object{"mode": "absolute", "steps": steps},
 		}},
-		"options": options(p.Kind),
+		"options": panelOptions(p.Kind),
 	})
 	l.x += w
-	l.height = max(l.height, h)
+	l.lineHeight = max(l.lineHeight, h)
 }
 
-func colour(p Panel) string {
+func colorMode(p Panel) string {
 	if p.Kind == Stat {
 		return "thresholds"
 	}
 	return "palette-classic"
 }
 
-func options(k Kind) object {
+func panelOptions(k Kind) object {
 	if k == Graph {
 		return object{"legend": object{"displayMode": "list", "placement": "bottom"}, "tooltip": object{"mode": "multi", "sort": "desc"}}
 	}

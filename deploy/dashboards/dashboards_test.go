@@ -11,17 +11,17 @@ import (
 var update = flag.Bool("update", false, "write the dashboards instead of comparing")
 
 // dashboardDir is the directory from which Grafana loads the dashboards.
-const files = "../grafana/dashboards"
+const dashboardDir = "../grafana/dashboards"
 
 // TestDashboardFilesAreCurrent checks that the JSON files in the repository match the definitions in this package.
-func TestFiles(t *testing.T) {
+func TestDashboardFilesAreCurrent(t *testing.T) {
 	want := make(map[string]bool)
 	for _, d := range All() {
 		b, err := d.Encode()
 		if err != nil {
 			t.Fatal(err)
 		}
-		path := filepath.Join(files, d.UID+".json")
+		path := filepath.Join(dashboardDir, d.UID+".json")
 		want[path] = true
 		if *update {
 			if err := os.WriteFile(path, b, 0o644); err != nil {
@@ -32,7 +32,7 @@ func TestFiles(t *testing.T) {
 			t.Errorf("%s is out of date: run this test with -update (%v)", path, err)
 		}
 	}
-	found, err := filepath.Glob(filepath.Join(files, "*.json"))
+	found, err := filepath.Glob(filepath.Join(dashboardDir, "*.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ func TestFiles(t *testing.T) {
 }
 
 // TestPanelsAreComplete checks that each panel has a unique title, a description, a unit and a query.
-func TestPanelsExplainThemselves(t *testing.T) {
+func TestPanelsAreComplete(t *testing.T) {
 	for _, d := range All() {
 		titles := make(map[string]bool)
 		for _, r := range d.Rows {

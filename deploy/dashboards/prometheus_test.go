@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	prometheusFiles = "../prometheus"
-	docs            = "../../docs"
+	prometheusDir = "../prometheus"
+	docsDir       = "../../docs"
 )
 
 // ruleFile contains the fields that these tests read from a Prometheus rule file or rule test file.
@@ -42,7 +42,7 @@ type ruleFile struct {
 
 func readRules(t *testing.T, name string) (f ruleFile) {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join(prometheusFiles, name))
+	b, err := os.ReadFile(filepath.Join(prometheusDir, name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +54,7 @@ func readRules(t *testing.T, name string) (f ruleFile) {
 
 // TestAlertsAreComplete checks that each alert has a summary, a description and a runbook. Each alert also needs
 // one rule test in which it fires and one in which it does not.
-func TestAlertsHaveWhatTheyNeed(t *testing.T) {
+func TestAlertsAreComplete(t *testing.T) {
 	fires, quiet := make(map[string]bool), make(map[string]bool)
 	for _, test := range readRules(t, "alerts_test.yml").Tests {
 		for _, a := range test.Alerts {
@@ -75,7 +75,7 @@ func TestAlertsHaveWhatTheyNeed(t *testing.T) {
 			}
 		}
 	}
-	found, err := os.ReadDir(filepath.Join(docs, "runbooks"))
+	found, err := os.ReadDir(filepath.Join(docsDir, "runbooks"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func TestAlertsHaveWhatTheyNeed(t *testing.T) {
 }
 
 // italicTitle matches the title of a dashboard or panel, which runbooks set in italics.
-var italic = regexp.MustCompile(`[^*]\*([^*\n]+)\*[^*]`)
+var italicTitle = regexp.MustCompile(`[^*]\*([^*\n]+)\*[^*]`)
 
 // quotedMessages are the parts of log messages that runbooks tell operators to search for.
 var quotedMessages = []string{
@@ -97,7 +97,7 @@ var quotedMessages = []string{
 
 // TestRunbookReferencesExist checks that the dashboard titles, panel titles and log messages that runbooks mention
 // occur in the code.
-func TestRunbooksNameWhatThereIs(t *testing.T) {
+func TestRunbookReferencesExist(t *testing.T) {
 	var code strings.Builder
 	err := filepath.WalkDir("../..", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
@@ -107,7 +107,7 @@ func TestRunbooksNameWhatThereIs(t *testing.T) {
 		code.Write(bytes.ToLower(text))
 		return err
 	})
-	pages, _ := filepath.Glob(filepath.Join(docs, "runbooks", "*.md"))
+	pages, _ := filepath.Glob(filepath.Join(docsDir, "runbooks", "*.md"))
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("found %d runbooks and the error %v, want at least one runbook and no error", len(pages), err)
 	}
@@ -118,7 +118,7 @@ func TestRunbooksNameWhatThereIs(t *testing.T) {
 			t.Fatal(err)
 		}
 		runbooks.Write(text)
-		for _, name := range italic.FindAllStringSubmatch(string(text), -1) {
+		for _, name := range italicTitle.FindAllStringSubmatch(string(text), -1) {
 			if !strings.Contains(code.String(), strings.ToLower(name[1])) {
 				t.Errorf("%s mentions %q, which does not occur in the code", page, name[1])
 			}
@@ -134,7 +134,7 @@ func TestRunbooksNameWhatThereIs(t *testing.T) {
 
 // TestAlertThresholdsMatchDiagnose checks that the alerts use the same thresholds as "stockade doctor" and the
 // console.
-func TestAlertsHaveTheLimits(t *testing.T) {
+func TestAlertThresholdsMatchDiagnose(t *testing.T) {
 	limits := map[string]string{
 		"StockadeFollowerBehind":  fmt.Sprint("> ", diagnose.FarBehind),
 		"StockadeMemoryFilling":   fmt.Sprint("> ", diagnose.MemoryFilling),
@@ -163,14 +163,14 @@ func TestAlertsHaveTheLimits(t *testing.T) {
 }
 
 var (
-	metricName = regexp.MustCompile(`\bstockade[_:][a-zA-Z0-9_:]+`)
-	metricEnd  = regexp.MustCompile(`_(bucket|sum|count)$`)
+	metricName      = regexp.MustCompile(`\bstockade[_:][a-zA-Z0-9_:]+`)
+	histogramSuffix = regexp.MustCompile(`_(bucket|sum|count)$`)
 )
 
 // TestOnlyDocumentedMetricsAreUsed checks that panels, rules and alerts use only documented metrics and recording
 // rules.
-func TestOnlyMetricsThatExist(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(docs, "metrics.md"))
+func TestOnlyDocumentedMetricsAreUsed(t *testing.T) {
+	page, err := os.ReadFile(filepath.Join(docsDir, "metrics.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -197,7 +197,7 @@ func TestOnlyMetricsThatExist(t *testing.T) {
 	}
 	for where, expr := range exprs {
 		for _, name := range metricName.FindAllString(expr, -1) {
-			if !slices.Contains(known, name) && !slices.Contains(known, metricEnd.ReplaceAllString(name, "")) {
+			if !slices.Contains(known, name) && !slices.Contains(known, histogramSuffix.ReplaceAllString(name, "")) {
 				t.Errorf("%s uses %s, which docs/metrics.md does not have", where, name)
 			}
 		}
@@ -206,7 +206,7 @@ func TestOnlyMetricsThatExist(t *testing.T) {
 
 // TestEndedPodsAreNotScraped checks that the relabeling rules drop failed and completed pods, which Kubernetes
 // keeps listing.
-func TestEndedPodsAreNoTargets(t *testing.T) {
+func TestEndedPodsAreNotScraped(t *testing.T) {
 	if _, err := exec.LookPath("promtool"); err != nil || testing.Short() {
 		t.Skip("needs promtool and is slow: run make check")
 	}

@@ -10,7 +10,7 @@ import (
 
 // TestValuesSchema validates changes to values.yaml against the chart's schema, with the same library that Helm
 // uses.
-func TestValues(t *testing.T) {
+func TestValuesSchema(t *testing.T) {
 	schema, err := jsonschema.NewCompiler().Compile("chart/values.schema.json")
 	if err != nil {
 		t.Fatal(err)
@@ -23,7 +23,7 @@ func TestValues(t *testing.T) {
 		"nodez: 5": false, "nodes: 2": false, "memory: 4GB": false, "memory: 4": false, "image: {tag: a}": false,
 		"settings: {log-level: debug}": false, "settings: {STOCKADE_JOIN: [a, b]}": false,
 	} {
-		values := defaults(t)
+		values := defaultValues(t)
 		if err := yaml.Unmarshal([]byte(change), &values); err != nil {
 			t.Fatal(err)
 		}
@@ -35,8 +35,8 @@ func TestValues(t *testing.T) {
 
 // TestNotesCreateSecrets checks that the chart's notes create every secret that the pods need, with the same
 // commands as the comments in stockade.yaml. test.sh runs these commands.
-func TestNotes(t *testing.T) {
-	notes, manifests := string(execute(t, "NOTES.txt", defaults(t))), string(render(t, nil))
+func TestNotesCreateSecrets(t *testing.T) {
+	notes, manifests := string(executeTemplate(t, "NOTES.txt", defaultValues(t))), string(renderManifests(t, nil))
 	for line := range strings.Lines(notes) {
 		if strings.HasPrefix(line, "  ") && !strings.Contains(manifests, "# "+line) {
 			t.Errorf("stockade.yaml lacks %s", line)

@@ -22,14 +22,14 @@ import (
 var update = flag.Bool("update", false, "generate stockade.yaml from the chart")
 
 // renderManifests returns the manifests that the chart generates with the given settings.
-func render(t *testing.T, settings map[string]any) []byte {
+func renderManifests(t *testing.T, settings map[string]any) []byte {
 	t.Helper()
-	values := defaults(t)
+	values := defaultValues(t)
 	values["settings"] = settings
-	return execute(t, "stockade.yaml", values)
+	return executeTemplate(t, "stockade.yaml", values)
 }
 
-func defaults(t *testing.T) map[string]any {
+func defaultValues(t *testing.T) map[string]any {
 	t.Helper()
 	text, err := os.ReadFile("chart/values.yaml")
 	if err != nil {
@@ -44,38 +44,38 @@ func defaults(t *testing.T) map[string]any {
 
 // executeTemplate renders one template of the chart for the namespace "stockade". The chart uses no Helm-specific
 // functions, so text/template can render it.
-func execute(t *testing.T, name string, values map[string]any) []byte {
+func executeTemplate(t *testing.T, name string, values map[string]any) []byte {
 	t.Helper()
 	chart, err := template.ParseFiles("chart/templates/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var made bytes.Buffer
-	given := map[string]any{"Release": map[string]any{"Namespace": "stockade"}, "Chart": map[string]any{"AppVersion": "0.1.0"}, "Values": values}
-	if err := chart.Option("missingkey=error").Execute(&made, given); err != nil {
+	var rendered bytes.Buffer
+	data := map[string]any{"Release": map[string]any{"Namespace": "stockade"}, "Chart": map[string]any{"AppVersion": "0.1.0"}, "Values": values}
+	if err := chart.Option("missingkey=error").Execute(&rendered, data); err != nil {
 		t.Fatal(err)
 	}
-	return made.Bytes()
+	return rendered.Bytes()
 }
 
 // TestManifestFileIsCurrent checks that stockade.yaml matches the chart's output with default values.
-func TestUpToDate(t *testing.T) {
-	made := render(t, nil)
+func TestManifestFileIsCurrent(t *testing.T) {
+	rendered := renderManifests(t, nil)
 	if *update {
-		if err := os.WriteFile("stockade.yaml", made, 0o644); err != nil {
+		if err := os.WriteFile("stockade.yaml", rendered, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if kept, err := os.ReadFile("stockade.yaml"); err != nil || !bytes.Equal(kept, made) {
+	if committed, err := os.ReadFile("stockade.yaml"); err != nil || !bytes.Equal(committed, rendered) {
 		t.Errorf("stockade.yaml does not match the chart: run go test -update in this folder (%v)", err)
 	}
 }
 
 // TestSettings checks that each setting reaches the manifests unchanged, including a large number.
 func TestSettings(t *testing.T) {
-	made := render(t, map[string]any{"STOCKADE_SNAPSHOT_ENTRIES": 1e6, "STOCKADE_RETENTION": "15m", "STOCKADE_INSECURE": true})
+	rendered := renderManifests(t, map[string]any{"STOCKADE_SNAPSHOT_ENTRIES": 1e6, "STOCKADE_RETENTION": "15m", "STOCKADE_INSECURE": true})
 	for _, want := range []string{`ENTRIES, value: "1000000"}`, `RETENTION, value: "15m"}`, `INSECURE, value: "true"}`} {
-		if bytes.Count(made, []byte(want)) != 2 {
+		if bytes.Count(rendered, []byte(want)) != 2 {
 			t.Errorf("nodes and routers do not have %s", want)
 		}
 	}
@@ -84,7 +84,7 @@ func TestSettings(t *testing.T) {
 // TestManifests decodes each document strictly, so that an unknown or duplicate field is an error. It then checks
 // the objects and their pods.
 func TestManifests(t *testing.T) {
-	b := render(t, map[string]any{"STOCKADE_IN_USE": 3})
+	b := renderManifests(t, map[string]any{"STOCKADE_IN_USE": 3})
 	codecs := serializer.NewCodecFactory(scheme.Scheme, serializer.EnableStrict)
 	documents := yaml.NewDocumentDecoder(io.NopCloser(bytes.NewReader(b)))
 	defer documents.Close()

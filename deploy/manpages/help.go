@@ -8,25 +8,25 @@ import (
 )
 
 // commandHelp is the parsed help text of one command.
-type command struct {
+type commandHelp struct {
 	path            []string // such as stockade, sku, put
 	summary         string
 	description     string
 	usage, examples string
-	commands, flags []entry
+	commands, flags []helpEntry
 }
 
 // helpEntry is a subcommand or a flag in a help text, with its description.
-type entry struct{ name, text string }
+type helpEntry struct{ name, text string }
 
 // parseHelp parses a help text in cobra's format. The text starts with the description. From "Usage:" on, it
 // consists of indented sections under headings.
-func parse(path []string, summary, help string) (command, error) {
+func parseHelp(path []string, summary, help string) (commandHelp, error) {
 	description, rest, found := strings.Cut(help, "\nUsage:\n")
 	if !found {
-		return command{}, errors.New(`the "Usage:" section is missing`)
+		return commandHelp{}, errors.New(`the "Usage:" section is missing`)
 	}
-	c := command{path: path, summary: summary, description: strings.TrimSpace(description)}
+	c := commandHelp{path: path, summary: summary, description: strings.TrimSpace(description)}
 	heading := "Usage:"
 	for line := range strings.Lines(rest) {
 		text, indented := strings.CutPrefix(line, "  ")
@@ -39,28 +39,28 @@ func parse(path []string, summary, help string) (command, error) {
 		case heading == "Usage:":
 			c.usage += text
 		default:
-			if err := c.add(heading, strings.TrimRight(text, "\n")); err != nil {
+			if err := c.addListLine(heading, strings.TrimRight(text, "\n")); err != nil {
 				return c, err
 			}
 		}
 	}
 	// The help command gets no page, because it shows the same text as these pages.
-	c.commands = slices.DeleteFunc(c.commands, func(e entry) bool { return e.name == "help" })
+	c.commands = slices.DeleteFunc(c.commands, func(e helpEntry) bool { return e.name == "help" })
 	return c, nil
 }
 
 // continuationIndent is the minimum indentation of a line that continues a wrapped description. It is deeper than
 // the indentation of a flag without a shorthand.
-const continuation = "     "
+const continuationIndent = "     "
 
 // addListLine parses one line of a list of flags or subcommands. The program chooses its own headings for groups of
 // subcommands, so any heading that does not end in "Flags:" counts as one.
-func (c *command) add(heading, line string) error {
+func (c *commandHelp) addListLine(heading, line string) error {
 	list, gap := &c.commands, " "
 	if strings.HasSuffix(heading, "Flags:") {
 		list, gap = &c.flags, "  "
 	}
-	if strings.HasPrefix(line, continuation) && len(*list) > 0 {
+	if strings.HasPrefix(line, continuationIndent) && len(*list) > 0 {
 		(*list)[len(*list)-1].text += " " + strings.TrimSpace(line)
 		return nil
 	}
@@ -68,6 +68,6 @@ func (c *command) add(heading, line string) error {
 	if !found {
 		return fmt.Errorf("%q under %q has no description", line, heading)
 	}
-	*list = append(*list, entry{name, strings.TrimSpace(text)})
+	*list = append(*list, helpEntry{name, strings.TrimSpace(text)})
 	return nil
 }

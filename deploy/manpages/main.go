@@ -19,8 +19,8 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: manpages PROGRAM DIR VERSION DATE")
 		os.Exit(2)
 	}
-	m := manual{program: os.Args[1], dir: os.Args[2], version: os.Args[3], date: os.Args[4]}
-	if err := m.write([]string{"stockade"}, "Inventory reservation service that never oversells"); err != nil {
+	m := pageGenerator{program: os.Args[1], dir: os.Args[2], version: os.Args[3], date: os.Args[4]}
+	if err := m.writePages([]string{"stockade"}, "Inventory reservation service that never oversells"); err != nil {
 		fmt.Fprintln(os.Stderr, "manpages:", err)
 		os.Exit(1)
 	}
@@ -30,25 +30,25 @@ func main() {
 // into 80 columns after man has indented them.
 const helpColumns = "70"
 
-type manual struct{ program, dir, version, date string }
+type pageGenerator struct{ program, dir, version, date string }
 
 // writePages writes the page of a command, and recursively the pages of its subcommands.
-func (m manual) write(path []string, summary string) error {
+func (m pageGenerator) writePages(path []string, summary string) error {
 	cmd := exec.CommandContext(context.Background(), m.program, slices.Concat(path[1:], []string{"--help"})...)
 	cmd.Env = append(os.Environ(), "COLUMNS="+helpColumns)
 	help, err := cmd.Output()
 	if err != nil {
 		return fmt.Errorf("cannot run %s --help: %w", strings.Join(path, " "), err)
 	}
-	c, err := parse(path, summary, string(help))
+	c, err := parseHelp(path, summary, string(help))
 	if err != nil {
 		return fmt.Errorf("cannot parse the help of %s: %w", strings.Join(path, " "), err)
 	}
-	if err := os.WriteFile(filepath.Join(m.dir, pageName(path)+".1"), []byte(c.page(m.version, m.date)), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(m.dir, pageName(path)+".1"), []byte(c.formatManPage(m.version, m.date)), 0o644); err != nil {
 		return err
 	}
 	for _, sub := range c.commands {
-		if err := m.write(slices.Concat(path, []string{sub.name}), sub.text); err != nil {
+		if err := m.writePages(slices.Concat(path, []string{sub.name}), sub.text); err != nil {
 			return err
 		}
 	}

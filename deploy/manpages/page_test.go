@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-const help = `Change stock.
+const sampleHelp = `Change stock.
 .csv files are read too.
 
 Usage:
@@ -34,7 +34,7 @@ Global Flags:
 Use "stockade sku [command] --help" for more information about a command.
 `
 
-const page = `.TH STOCKADE-SKU 1 2026-01-02 "Stockade 0.2.0"
+const wantPage = `.TH STOCKADE-SKU 1 2026-01-02 "Stockade 0.2.0"
 .nh
 .ad l
 .SH NAME
@@ -72,18 +72,18 @@ stockade sku list
 \fI/usr/share/doc/stockade/README.md\fR
 `
 
-func TestPage(t *testing.T) {
-	c, err := parse([]string{"stockade", "sku"}, "Stock", help)
-	if got := c.page("0.2.0", "2026-01-02"); err != nil || got != page {
-		t.Errorf("got the error %v and the page\n%s\nwant no error and\n%s", err, got, page)
+func TestFormatManPage(t *testing.T) {
+	c, err := parseHelp([]string{"stockade", "sku"}, "Stock", sampleHelp)
+	if got := c.formatManPage("0.2.0", "2026-01-02"); err != nil || got != wantPage {
+		t.Errorf("got the error %v and the page\n%s\nwant no error and\n%s", err, got, wantPage)
 	}
 }
 
 // TestMalformedHelpIsRejected checks that a help text in an unexpected format is an error, so that a release fails
 // instead of shipping a wrong page.
-func TestOtherHelp(t *testing.T) {
-	for _, other := range []string{strings.Replace(help, "Usage:", "Call:", 1), strings.Replace(help, "DIR   ", "DIR\n      ", 1)} {
-		if _, err := parse([]string{"stockade"}, "", other); err == nil {
+func TestMalformedHelpIsRejected(t *testing.T) {
+	for _, other := range []string{strings.Replace(sampleHelp, "Usage:", "Call:", 1), strings.Replace(sampleHelp, "DIR   ", "DIR\n      ", 1)} {
+		if _, err := parseHelp([]string{"stockade"}, "", other); err == nil {
 			t.Errorf("parseHelp accepted this text, want an error:\n%s", other)
 		}
 	}

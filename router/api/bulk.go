@@ -49,16 +49,16 @@ type BulkRequest struct {
 
 // Validate checks that the request has exactly one selection and one action.
 func (r *BulkRequest) Validate() (errs []FieldError) {
-	if count(r.SKUs != nil, r.Prefix+strings.TrimSpace(r.Search)+r.Filter != "", r.All) != 1 {
+	if countTrue(r.SKUs != nil, r.Prefix+strings.TrimSpace(r.Search)+r.Filter != "", r.All) != 1 {
 		errs = append(errs, FieldAt("", "must select SKUs in exactly one way: by name (skus), by a query (prefix, search, filter), or with all"))
 	}
-	if count(r.Paused != nil, len(r.Rules) > len("{}"), r.Delta != 0, r.SoldBefore != 0) != 1 {
+	if countTrue(r.Paused != nil, len(r.Rules) > len("{}"), r.Delta != 0, r.SoldBefore != 0) != 1 {
 		errs = append(errs, FieldAt("", "must have exactly one action: paused, rules, delta or sold_before"))
 	}
 	return errs
 }
 
-func count(conditions ...bool) (n int) {
+func countTrue(conditions ...bool) (n int) {
 	for _, holds := range conditions {
 		if holds {
 			n++

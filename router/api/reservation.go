@@ -386,7 +386,7 @@ type Action struct {
 
 // Validate checks that the action has the fields that Op requires, and no fields that Op does not allow.
 func (a *Action) Validate() (errs []FieldError) {
-	only := func(op, pointer string, wrong bool) {
+	rejectUnlessOp := func(op, pointer string, wrong bool) {
 		if wrong {
 			errs = append(errs, FieldAt(pointer, "is allowed only when op is "+op))
 		}
@@ -395,16 +395,16 @@ func (a *Action) Validate() (errs []FieldError) {
 	exchanges := a.Op == ActionExchange
 	returns := a.Op == ActionReturn
 	ships := a.Op == ActionShip
-	only("extend or change", "/ttl_seconds", a.TTLSeconds != 0 && a.Op != ActionExtend && !changes)
-	only("confirm, change, exchange, return or ship", "/lines", len(a.Lines) > 0 && (a.Op == ActionCancel || a.Op == ActionExtend))
-	only("exchange", "/instead_of", len(a.InsteadOf) > 0 && !exchanges)
-	only("change or return", "/buyer_id", a.BuyerID != "" && !changes && !returns)
-	only("change, exchange, return or ship", "/idempotency_key", a.IdempotencyKey != "" && !changes && !exchanges && !returns && !ships)
-	only("change", "/reference", a.Reference != nil && !changes)
-	only("confirm or change", "/revision", a.Revision != 0 && !changes && a.Op != ActionConfirm)
-	only("return or ship", "/happened_at", a.HappenedAt != 0 && !returns && !ships)
-	only("return", "/from", a.From != "" && !returns)
-	only("return", "/disposition", a.Disposition != "" && !returns)
+	rejectUnlessOp("extend or change", "/ttl_seconds", a.TTLSeconds != 0 && a.Op != ActionExtend && !changes)
+	rejectUnlessOp("confirm, change, exchange, return or ship", "/lines", len(a.Lines) > 0 && (a.Op == ActionCancel || a.Op == ActionExtend))
+	rejectUnlessOp("exchange", "/instead_of", len(a.InsteadOf) > 0 && !exchanges)
+	rejectUnlessOp("change or return", "/buyer_id", a.BuyerID != "" && !changes && !returns)
+	rejectUnlessOp("change, exchange, return or ship", "/idempotency_key", a.IdempotencyKey != "" && !changes && !exchanges && !returns && !ships)
+	rejectUnlessOp("change", "/reference", a.Reference != nil && !changes)
+	rejectUnlessOp("confirm or change", "/revision", a.Revision != 0 && !changes && a.Op != ActionConfirm)
+	rejectUnlessOp("return or ship", "/happened_at", a.HappenedAt != 0 && !returns && !ships)
+	rejectUnlessOp("return", "/from", a.From != "" && !returns)
+	rejectUnlessOp("return", "/disposition", a.Disposition != "" && !returns)
 	if a.Op == ActionExtend && a.TTLSeconds == 0 {
 		errs = append(errs, FieldAt("/ttl_seconds", "is missing"))
 	}

@@ -163,8 +163,8 @@ func (r *PatchSKURequest) Validate() (errs []FieldError) {
 
 // These constants are the defaults of Policy.DefaultTTLSeconds and Policy.MaxTTLSeconds.
 const (
-	usualTTL   = 600
-	longestTTL = 2_592_000
+	defaultTTLSeconds    = 600
+	defaultMaxTTLSeconds = 2_592_000
 )
 
 // validateBundle rejects policy fields that have no effect on a bundle, and components that appear more than once.
@@ -181,8 +181,8 @@ func (r *PatchSKURequest) validateBundle() (errs []FieldError) {
 		{"expected_at", r.ExpectedAt != 0},
 		{"low_at", r.LowAt != 0},
 		{"max_per_buyer", r.MaxPerBuyer != 0},
-		{"default_ttl_seconds", r.DefaultTTLSeconds != 0 && r.DefaultTTLSeconds != usualTTL},
-		{"max_ttl_seconds", r.MaxTTLSeconds != 0 && r.MaxTTLSeconds != longestTTL},
+		{"default_ttl_seconds", r.DefaultTTLSeconds != 0 && r.DefaultTTLSeconds != defaultTTLSeconds},
+		{"max_ttl_seconds", r.MaxTTLSeconds != 0 && r.MaxTTLSeconds != defaultMaxTTLSeconds},
 		{"late_confirm", r.LateConfirm == LateConfirmReject},
 		{"watch", r.Watch},
 		{"limit_group", r.LimitGroup != ""},

@@ -57,9 +57,9 @@ func (t Time) AppendText(b []byte) ([]byte, error) {
 
 // appendDigits appends n with leading zeros. highestPlace is the place value of the first digit, such as 100 for
 // three digits. n must fit in that many digits.
-func appendDigits(b []byte, n, highest int) []byte {
-	for ; highest > 0; highest /= 10 {
-		b = append(b, byte('0'+n/highest%10))
+func appendDigits(b []byte, n, highestPlace int) []byte {
+	for ; highestPlace > 0; highestPlace /= 10 {
+		b = append(b, byte('0'+n/highestPlace%10))
 	}
 	return b
 }
@@ -70,17 +70,17 @@ func (t Time) MarshalText() ([]byte, error) {
 }
 
 // errInvalidTime is the error for text that is not an RFC 3339 timestamp.
-var errTime = errors.New("invalid RFC 3339 timestamp")
+var errInvalidTime = errors.New("invalid RFC 3339 timestamp")
 
 // UnmarshalText parses an RFC 3339 timestamp and truncates it to milliseconds. It returns an error for any
 // other format.
 func (t *Time) UnmarshalText(text []byte) error {
 	var parsed time.Time
 	if err := parsed.UnmarshalText(text); err != nil {
-		return fmt.Errorf("%w: %w", errTime, err)
+		return fmt.Errorf("%w: %w", errInvalidTime, err)
 	}
-	if !strictTime(string(text)) {
-		return errTime
+	if !isStrictRFC3339(string(text)) {
+		return errInvalidTime
 	}
 	*t = TimeOf(parsed)
 	return nil
@@ -88,7 +88,7 @@ func (t *Time) UnmarshalText(text []byte) error {
 
 // isStrictRFC3339 reports whether a timestamp that package time has accepted is valid RFC 3339. Package time also
 // accepts a one-digit hour, a comma before the fraction, and a UTC offset that is out of range.
-func strictTime(parsed string) bool {
+func isStrictRFC3339(parsed string) bool {
 	offset := parsed[len(parsed)-5:]
 	return parsed[13] == ':' && !strings.Contains(parsed, ",") &&
 		(strings.HasSuffix(offset, "Z") || offset[:2] < "24" && offset[3:] < "60")

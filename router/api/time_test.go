@@ -43,7 +43,7 @@ func TestTime(t *testing.T) {
 }
 
 // TestAppendTextMatchesTimeLayout compares AppendText with package time, for extreme and random times.
-func TestAppendTextIsTheLayout(t *testing.T) {
+func TestAppendTextMatchesTimeLayout(t *testing.T) {
 	moments := []int64{0, 1, -1, 999, 1_000, -62_135_596_800_000, 253_402_300_799_999, 253_402_300_800_000, 1 << 62, -(1 << 62)}
 	for range 10_000 {
 		moments = append(moments, rand.Int64N(4e14)-1e14)

@@ -22,27 +22,27 @@ import (
 const (
 	// responseGracePeriod is how long the client keeps waiting after the server's deadline, so that the server's
 	// own timeout response can arrive.
-	answerSlack = 500 * time.Millisecond
+	responseGracePeriod = 500 * time.Millisecond
 	// maxRequestTimeout is the longest timeout that the API accepts.
-	longestTimeout = 30 * time.Second
+	maxRequestTimeout = 30 * time.Second
 	// maxResponseBytes limits the size of a response body. A batch of 1,000 carts with 32 lines each takes 4 MiB.
-	maxAnswer = 16 << 20
+	maxResponseBytes = 16 << 20
 )
 
 // request is an HTTP request that can be sent to any node.
 type request struct {
-	method  string
-	path    string
-	key     string
-	body    []byte
-	timeout time.Duration // The timeout that the server should apply.
-	ifMatch int64         // The revision that the reservation must have, or 0 for any.
-	create  bool          // The request must fail if the resource exists.
+	method     string
+	path       string
+	key        string
+	body       []byte
+	timeout    time.Duration // The timeout that the server should apply.
+	ifMatch    int64         // The revision that the reservation must have, or 0 for any.
+	createOnly bool          // The request must fail if the resource exists.
 }
 
 // rawResponse is the undecoded result of an HTTP request. If no response arrived, status is 0 and err is the
 // reason.
-type answer struct {
+type rawResponse struct {
 	status     int
 	body       []byte
 	retryAfter time.Duration
@@ -54,29 +54,29 @@ type answer struct {
 // send sends one attempt to a node, and records whether the node responded. A cancellation by the caller does not
 // count as a failure of the node. If there is no response after probeDelay, send checks whether the node is
 // responsive.
-func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.Duration) answer {
+func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.Duration) rawResponse {
 	attempt, abandon := context.WithCancelCause(ctx)
 	defer abandon(nil)
 	stopMonitor := c.monitor(n, probeDelay, abandon)
-	a := c.exchange(attempt, n, r)
+	a := c.roundTrip(attempt, n, r)
 	stopMonitor()
 	switch {
 	case a.status != 0:
-		c.nodes.works(n)
+		c.nodes.recordSuccess(n)
 	case ctx.Err() == nil:
-		c.nodes.failed(n, time.Now())
-		c.wake()
+		c.nodes.recordFailure(n, time.Now())
+		c.triggerDiscovery()
 	}
 	return a
 }
 
 // roundTrip sends an HTTP request to a node and reads the response. It does not update the node's health.
-func (c *Client) exchange(ctx context.Context, n *node, r *request) (a answer) {
-	ctx, cancel := context.WithTimeout(ctx, r.timeout+answerSlack)
+func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (a rawResponse) {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout+responseGracePeriod)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, r.method, n.base+r.path, bytes.NewReader(r.body))
+	req, err := http.NewRequestWithContext(ctx, r.method, n.baseURL+r.path, bytes.NewReader(r.body))
 	if err != nil {
-		return answer{err: fmt.Errorf("create request: %w", err), unsent: true}
+		return rawResponse{err: fmt.Errorf("create request: %w", err), unsent: true}
 	}
 	if r.body != nil {
 		req.Header["Content-Type"] = []string{"application/json"}
@@ -87,132 +87,132 @@ func (c *Client) exchange(ctx context.Context, n *node, r *request) (a answer) {
 	if r.ifMatch != 0 {
 		req.Header["If-Match"] = []string{strconv.Quote(strconv.FormatInt(r.ifMatch, 10))}
 	}
-	if r.create {
+	if r.createOnly {
 		req.Header["If-None-Match"] = []string{"*"}
 	}
 	if c.authorization != nil {
 		req.Header["Authorization"] = c.authorization
 	}
 	req.Header["X-Timeout-Ms"] = []string{strconv.FormatInt(max(1, r.timeout.Milliseconds()), 10)}
-	var dial dialing
-	res, err := c.http.Do(req.WithContext(dial.watch(ctx)))
+	var dial connectionTrace
+	res, err := c.http.Do(req.WithContext(dial.attach(ctx)))
 	if err != nil {
-		return answer{err: err, unsent: dial.failed(err)}
+		return rawResponse{err: err, unsent: dial.neverConnected(err)}
 	}
 	defer func() { _ = res.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	body, err := io.ReadAll(io.LimitReader(res.Body, maxResponseBytes))
 	if err != nil {
-		return answer{err: fmt.Errorf("read response: %w", err)}
+		return rawResponse{err: fmt.Errorf("read response: %w", err)}
 	}
-	a = answer{status: res.StatusCode, body: body, requestID: res.Header.Get("Request-Id")}
+	a = rawResponse{status: res.StatusCode, body: body, requestID: res.Header.Get("Request-Id")}
 	if seconds, err := strconv.Atoi(res.Header.Get("Retry-After")); err == nil && seconds > 0 {
-		a.retryAfter = time.Duration(min(seconds, maxRetryAfter)) * time.Second
+		a.retryAfter = time.Duration(min(seconds, maxRetryAfterSeconds)) * time.Second
 	}
 	return a
 }
 
 // connectionTrace records whether a request obtained a connection. Without a connection, it cannot have been sent.
-type dialing struct{ asked, got atomic.Bool }
+type connectionTrace struct{ requested, obtained atomic.Bool }
 
-func (d *dialing) watch(ctx context.Context) context.Context {
+func (d *connectionTrace) attach(ctx context.Context) context.Context {
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn: func(string) { d.asked.Store(true) },
-		GotConn: func(httptrace.GotConnInfo) { d.got.Store(true) },
+		GetConn: func(string) { d.requested.Store(true) },
+		GotConn: func(httptrace.GotConnInfo) { d.obtained.Store(true) },
 	})
 }
 
 // neverConnected reports whether a request that failed with err certainly had no connection. A custom Config.HTTP
 // may not call the trace hooks. A dial error alone proves nothing, because net/http dials again if a reused
 // connection breaks after the request was sent.
-func (d *dialing) failed(err error) bool {
+func (d *connectionTrace) neverConnected(err error) bool {
 	dial, ok := errors.AsType[*net.OpError](err)
-	return !d.got.Load() && (d.asked.Load() || ok && dial.Op == "dial")
+	return !d.obtained.Load() && (d.requested.Load() || ok && dial.Op == "dial")
 }
 
 // isTLSMisconfigured reports whether the client does not trust the node's certificate, or the node does not use
 // TLS. Such an error persists until the configuration of the client or the node changes.
-func misconfigured(err error) bool {
+func isTLSMisconfigured(err error) bool {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	return untrusted || errors.Is(err, http.ErrSchemeMismatch)
 }
 
 // maxRetryAfterSeconds caps the delay that the client accepts from a Retry-After header.
-const maxRetryAfter = 3600
+const maxRetryAfterSeconds = 3600
 
 // attemptResult is the classified result of one attempt.
-type verdict struct {
-	kind       kind
+type attemptResult struct {
+	outcome    attemptOutcome
 	problem    *api.Problem
 	retryAfter time.Duration // It is 0 if the response has no Retry-After header.
 	err        error
 	node       *node
 	requestID  string
 	// The response came from a proxy, which may have forwarded the request whatever its status says.
-	foreign bool
+	fromProxy bool
 }
 
 // leavesOutcomeUnknown reports whether the outcome of a call is unknown after this attempt, given whether it was
 // unknown before.
-func (v *verdict) unsure(before bool) bool {
+func (v *attemptResult) leavesOutcomeUnknown(unknownBefore bool) bool {
 	switch {
-	case v.kind == unknown || v.foreign:
+	case v.outcome == outcomeUnknown || v.fromProxy:
 		return true
-	case v.kind == refused:
+	case v.outcome == outcomeRejected:
 		// Earlier attempts would have been rejected too, unless the rejection is about the API token.
-		return before && (v.problem.Status == http.StatusUnauthorized || v.problem.Status == http.StatusForbidden)
+		return unknownBefore && (v.problem.Status == http.StatusUnauthorized || v.problem.Status == http.StatusForbidden)
 	}
-	return before
+	return unknownBefore
 }
 
 // attemptOutcome determines whether and how the client retries after an attempt.
-type kind uint8
+type attemptOutcome uint8
 
 const (
-	done      kind = iota
-	refused        // The rejection is final.
-	notDone        // The attempt had no effect. Retry after a delay.
-	elsewhere      // The request was not sent. Retry immediately on another node.
-	hopeless       // The request was not sent, and would fail again on the same node.
-	unknown        // The attempt may have taken effect. Retry with the same key.
+	outcomeSucceeded       attemptOutcome = iota
+	outcomeRejected                       // The rejection is final.
+	outcomeNotExecuted                    // The attempt had no effect. Retry after a delay.
+	outcomeNodeUnreachable                // The request was not sent. Retry immediately on another node.
+	outcomeUnsendable                     // The request was not sent, and would fail again on the same node.
+	outcomeUnknown                        // The attempt may have taken effect. Retry with the same key.
 )
 
 // classify determines the outcome of an attempt by the API's retry rules, and decodes the problem in an error
 // response.
-func (a *answer) judge(n *node) verdict {
-	v := verdict{node: n, err: a.err, retryAfter: a.retryAfter, requestID: a.requestID}
+func (a *rawResponse) classify(n *node) attemptResult {
+	v := attemptResult{node: n, err: a.err, retryAfter: a.retryAfter, requestID: a.requestID}
 	switch {
-	case a.unsent && misconfigured(a.err):
-		v.kind = hopeless
+	case a.unsent && isTLSMisconfigured(a.err):
+		v.outcome = outcomeUnsendable
 		return v
 	case a.unsent:
-		v.kind = elsewhere
+		v.outcome = outcomeNodeUnreachable
 		return v
 	case a.status == 0:
-		v.kind = unknown
+		v.outcome = outcomeUnknown
 		return v
 	case a.status/100 == 2:
-		v.kind = done
+		v.outcome = outcomeSucceeded
 		return v
 	}
-	v.kind = kindOf(a.status)
+	v.outcome = outcomeOfErrorStatus(a.status)
 	var p api.Problem
 	if err := json.Unmarshal(a.body, &p); err != nil || p.Code == "" || p.Status != a.status {
 		// The response came from an intermediary such as a proxy, so only its status is meaningful.
 		p = api.Problem{Status: a.status, Code: "http-" + strconv.Itoa(a.status), Detail: fmt.Sprintf("%.200q", a.body)}
-		v.foreign = true
+		v.fromProxy = true
 	}
 	v.problem = &p
 	return v
 }
 
 // outcomeOfErrorStatus returns the outcome of an attempt that got a status other than 2xx.
-func kindOf(status int) kind {
+func outcomeOfErrorStatus(status int) attemptOutcome {
 	switch {
 	case status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable:
-		return notDone
+		return outcomeNotExecuted
 	case status >= 500:
-		return unknown
+		return outcomeUnknown
 	default:
-		return refused
+		return outcomeRejected
 	}
 }

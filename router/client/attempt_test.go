@@ -10,13 +10,13 @@ import (
 // connection breaks, net/http sends the request again on a new connection, and that dial can fail.
 func TestDialErrorAfterConnection(t *testing.T) {
 	dialErr := &net.OpError{Op: "dial", Err: errors.New("connection refused")}
-	var d dialing
-	d.asked.Store(true)
-	if !d.failed(dialErr) {
+	var d connectionTrace
+	d.requested.Store(true)
+	if !d.neverConnected(dialErr) {
 		t.Error("expected a request without a connection to count as unsent")
 	}
-	d.got.Store(true)
-	if d.failed(dialErr) {
+	d.obtained.Store(true)
+	if d.neverConnected(dialErr) {
 		t.Error("expected a request that had a connection to count as possibly sent")
 	}
 }

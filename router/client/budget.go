@@ -8,39 +8,41 @@ import (
 
 // These constants configure the retry budget.
 const (
-	budgetShare = 0.5
-	budgetRate  = 10.0
-	budgetMost  = 1_000 // This is enough to retry 1,000 calls during one election.
+	retriesPerFirstAttempt = 0.5
+	freeRetriesPerSecond   = 10.0
+	maxSavedRetries        = 1_000 // This is enough to retry 1,000 calls during one election.
 )
 
 // retryBudget is a token bucket that limits the load from retries. Each first attempt earns a fraction of a retry,
 // and some retries are added every second. When the budget is used up, a retry waits until it has been earned. The
 // idea comes from Finagle's RetryBudget, which rejects such retries instead.
-type budget struct {
-	mu     sync.Mutex
-	tokens float64
-	at     time.Time
+type retryBudget struct {
+	mu         sync.Mutex
+	tokens     float64
+	refilledAt time.Time
 }
 
-func newBudget(now time.Time) *budget { return &budget{tokens: budgetMost, at: now} }
+func newRetryBudget(now time.Time) *retryBudget {
+	return &retryBudget{tokens: maxSavedRetries, refilledAt: now}
+}
 
 // recordFirstAttempt adds the fraction of a retry that a first attempt earns.
-func (b *budget) earn() {
+func (b *retryBudget) recordFirstAttempt() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.tokens = min(b.tokens+budgetShare, budgetMost)
+	b.tokens = min(b.tokens+retriesPerFirstAttempt, maxSavedRetries)
 }
 
 // reserveRetry takes one retry from the budget, and returns how long the caller must wait before using it. If the
 // wait would pass the deadline, ok is false and nothing is taken. Calls that give up during an outage therefore do
 // not delay later calls.
-func (b *budget) take(now, deadline time.Time) (wait time.Duration, ok bool) {
+func (b *retryBudget) reserveRetry(now, deadline time.Time) (wait time.Duration, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.tokens = min(b.tokens+budgetRate*now.Sub(b.at).Seconds(), budgetMost)
-	b.at = now
+	b.tokens = min(b.tokens+freeRetriesPerSecond*now.Sub(b.refilledAt).Seconds(), maxSavedRetries)
+	b.refilledAt = now
 	if b.tokens < 1 {
-		wait = time.Duration((1 - b.tokens) / budgetRate * float64(time.Second))
+		wait = time.Duration((1 - b.tokens) / freeRetriesPerSecond * float64(time.Second))
 	}
 	if now.Add(wait).After(deadline) {
 		return wait, false
@@ -66,6 +68,6 @@ func backoff(attempts int) time.Duration {
 }
 
 // jitterRetryAfter returns a random delay between 1 and 1.5 times the server's Retry-After value.
-func later(retryAfter time.Duration) time.Duration {
+func jitterRetryAfter(retryAfter time.Duration) time.Duration {
 	return retryAfter + rand.N(retryAfter/2+1)
 }

@@ -7,88 +7,88 @@ import (
 
 // call holds the retry state of one call of a client method. Only one goroutine uses it.
 type call struct {
-	c        *Client
-	op       string
-	key      string
-	began    time.Time
-	deadline time.Time
-	ctx      context.Context
-	end      context.CancelFunc
+	client    *Client
+	op        string
+	key       string
+	startedAt time.Time
+	deadline  time.Time
+	ctx       context.Context
+	cancel    context.CancelFunc
 
-	reads bool // The call changes nothing, so its outcome is never unknown.
+	isRead bool // The call changes nothing, so its outcome is never unknown.
 	// The call has no idempotency key, so a rejection says nothing about earlier attempts.
-	patches  bool
-	attempts int
-	hopeless int  // The number of consecutive attempts with outcomeUnsendable.
-	unsure   bool // An earlier attempt may have taken effect.
-	last     verdict
+	isPatch            bool
+	attempts           int
+	unsendableAttempts int  // The number of consecutive attempts with outcomeUnsendable.
+	mayHaveTakenEffect bool // An earlier attempt may have taken effect.
+	lastResult         attemptResult
 }
 
 // newCall starts a call. The caller must call its cancel function.
-func (c *Client) begin(ctx context.Context, op, key string) *call {
-	k := &call{c: c, op: op, key: key, began: time.Now()}
+func (c *Client) newCall(ctx context.Context, op, key string) *call {
+	k := &call{client: c, op: op, key: key, startedAt: time.Now()}
 	deadline, hasDeadline := ctx.Deadline()
 	k.deadline = deadline
 	if !hasDeadline {
-		k.deadline = k.began.Add(c.timeout)
+		k.deadline = k.startedAt.Add(c.timeout)
 	}
-	k.ctx, k.end = context.WithDeadline(ctx, k.deadline)
+	k.ctx, k.cancel = context.WithDeadline(ctx, k.deadline)
 	return k
 }
 
 // runWithRetries makes attempts until one succeeds, one fails definitively, or the call runs out of time. Any error
 // is an *Error.
-func (k *call) insist(attempt func(*call) verdict) error {
-	k.c.budget.earn()
+func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
+	k.client.budget.recordFirstAttempt()
 	for {
-		if err := k.over(); err != nil {
-			return k.fail(err)
+		if err := k.abortReason(); err != nil {
+			return k.newError(err)
 		}
 		v := attempt(k)
 		k.attempts++
-		k.last = v
-		k.unsure = (!k.reads && v.unsure(k.unsure)) || (k.patches && k.unsure)
-		switch v.kind {
-		case done:
+		k.lastResult = v
+		k.mayHaveTakenEffect = (!k.isRead && v.leavesOutcomeUnknown(k.mayHaveTakenEffect)) || (k.isPatch && k.mayHaveTakenEffect)
+		switch v.outcome {
+		case outcomeSucceeded:
 			return nil
-		case refused:
-			return k.fail(nil)
-		case hopeless:
-			k.hopeless++
-			if k.hopeless >= k.c.nodes.size() {
-				return k.fail(nil)
+		case outcomeRejected:
+			return k.newError(nil)
+		case outcomeUnsendable:
+			k.unsendableAttempts++
+			if k.unsendableAttempts >= k.client.nodes.size() {
+				return k.newError(nil)
 			}
 		default:
-			k.hopeless = 0
+			k.unsendableAttempts = 0
 		}
-		now, wait := time.Now(), k.wait(v)
+		now, wait := time.Now(), k.retryDelay(v)
 		if now.Add(wait).After(k.deadline) {
-			return k.fail(context.DeadlineExceeded)
+			return k.newError(context.DeadlineExceeded)
 		}
-		earned, ok := k.c.budget.take(now, k.deadline)
+		budgetWait, ok := k.client.budget.reserveRetry(now, k.deadline)
 		if !ok {
-			return k.fail(context.DeadlineExceeded)
+			return k.newError(context.DeadlineExceeded)
 		}
-		if !pause(k.ctx, max(wait, earned)) {
-			return k.fail(k.ctx.Err())
+		if !sleep(k.ctx, max(wait, budgetWait)) {
+			return k.newError(k.ctx.Err())
 		}
 	}
 }
 
 // abortReason returns an error if the client is closed or the call's context has ended. Otherwise, it returns nil.
-func (k *call) over() error {
-	if k.c.life.Err() != nil {
+func (k *call) abortReason() error {
+	if k.client.lifetime.Err() != nil {
 		return ErrClosed
 	}
 	return k.ctx.Err()
 }
 
 // retryDelay returns how long to wait before the attempt that follows the given result.
-func (k *call) wait(v verdict) time.Duration {
+func (k *call) retryDelay(v attemptResult) time.Duration {
 	switch {
 	case v.retryAfter > 0:
-		return later(v.retryAfter)
-	case (v.kind == elsewhere || v.kind == hopeless) && k.attempts <= k.c.nodes.size():
+		return jitterRetryAfter(v.retryAfter)
+	case (v.outcome == outcomeNodeUnreachable || v.outcome == outcomeUnsendable) && k.attempts <= k.client.nodes.size():
 		return 0
 	default:
 		return backoff(k.attempts - 1)
@@ -96,40 +96,40 @@ func (k *call) wait(v verdict) time.Duration {
 }
 
 // newError returns the *Error of a failed call.
-func (k *call) fail(cause error) error {
+func (k *call) newError(cause error) error {
 	e := &Error{
 		Op:        k.op,
-		Problem:   k.last.problem,
-		Unknown:   k.unsure,
-		Final:     k.last.kind == refused && !k.unsure,
+		Problem:   k.lastResult.problem,
+		Unknown:   k.mayHaveTakenEffect,
+		Final:     k.lastResult.outcome == outcomeRejected && !k.mayHaveTakenEffect,
 		Key:       k.key,
 		Attempts:  k.attempts,
-		Took:      time.Since(k.began),
+		Took:      time.Since(k.startedAt),
 		Err:       cause,
-		RequestID: k.last.requestID,
+		RequestID: k.lastResult.requestID,
 	}
-	if k.last.node != nil {
-		e.Node = k.last.node.base
+	if k.lastResult.node != nil {
+		e.Node = k.lastResult.node.baseURL
 	}
-	if k.last.err != nil && e.Problem == nil {
-		e.Err = k.last.err
+	if k.lastResult.err != nil && e.Problem == nil {
+		e.Err = k.lastResult.err
 	}
 	return e
 }
 
 // nextAttemptTimeout returns the timeout that the server should apply to the next attempt.
-func (k *call) left() time.Duration {
-	return min(time.Until(k.deadline), k.c.attemptTimeout)
+func (k *call) nextAttemptTimeout() time.Duration {
+	return min(time.Until(k.deadline), k.client.attemptTimeout)
 }
 
 // probeDelay returns how long an attempt of the call waits for a response before it checks the node.
 func (k *call) probeDelay() time.Duration {
-	return probeDelay(k.deadline.Sub(k.began))
+	return probeDelay(k.deadline.Sub(k.startedAt))
 }
 
 // sendUnbatched makes one attempt with a request of its own, and returns the result and the response body.
-func (k *call) once(r *request) (verdict, []byte) {
-	n := k.c.nodes.pick(time.Now(), k.last.node)
-	a := k.c.send(k.ctx, n, r, k.probeDelay())
-	return a.judge(n), a.body
+func (k *call) sendUnbatched(r *request) (attemptResult, []byte) {
+	n := k.client.nodes.pick(time.Now(), k.lastResult.node)
+	a := k.client.send(k.ctx, n, r, k.probeDelay())
+	return a.classify(n), a.body
 }

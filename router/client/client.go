@@ -24,11 +24,11 @@ const (
 	DefaultAttemptTimeout = 2 * time.Second
 	// maxBatchSize limits the calls that share a request. maxBatchesInFlight limits the concurrent requests of each
 	// batcher. Further calls wait for the next batch.
-	maxBatch = 256
-	batches  = 2
+	maxBatchSize       = 256
+	maxBatchesInFlight = 2
 	// maxIdleConnsPerNode is enough for the requests of both batchers, and for requests that wait for units.
-	connsPerNode = 64
-	dialTimeout  = time.Second
+	maxIdleConnsPerNode = 64
+	dialTimeout         = time.Second
 	// idleTimeout is shorter than the server's idle timeout, so that no request is sent on a connection that the
 	// server is closing.
 	idleTimeout = 90 * time.Second
@@ -69,20 +69,20 @@ type Client struct {
 	http           *http.Client
 	authorization  []string // The Authorization header, or nil if there is no token.
 	nodes          *nodeList
-	budget         *budget
-	reserves       lane[api.ReserveBatchItem]
-	actions        lane[api.Action]
+	budget         *retryBudget
+	reserveBatcher batcher[api.ReserveBatchItem]
+	actionBatcher  batcher[api.Action]
 
-	life     context.Context // Close cancels this context.
-	close    context.CancelFunc
-	lost     chan struct{} // Signals that a node could not be reached.
-	followed chan struct{} // It is closed when runDiscovery has returned.
+	lifetime      context.Context // Close cancels this context.
+	endLifetime   context.CancelFunc
+	nodeFailed    chan struct{} // Signals that a node could not be reached.
+	discoveryDone chan struct{} // It is closed when runDiscovery has returned.
 }
 
 // New returns a [Client] for the given configuration. It does not wait for a connection, and returns an error
 // only if the configuration is invalid.
 func New(cfg Config) (*Client, error) {
-	if err := cfg.validate(); err != nil {
+	if err := cfg.validateAndSetDefaults(); err != nil {
 		return nil, err
 	}
 	nodes, err := newNodeList(&cfg)
@@ -91,32 +91,32 @@ func New(cfg Config) (*Client, error) {
 	}
 	c := &Client{
 		timeout: cfg.Timeout, attemptTimeout: cfg.AttemptTimeout, http: cfg.HTTP,
-		nodes: nodes, budget: newBudget(time.Now()),
-		lost: make(chan struct{}, 1), followed: make(chan struct{}),
+		nodes: nodes, budget: newRetryBudget(time.Now()),
+		nodeFailed: make(chan struct{}, 1), discoveryDone: make(chan struct{}),
 	}
 	if cfg.Token != "" { // validateAndSetDefaults has trimmed the token.
 		c.authorization = []string{"Bearer " + cfg.Token}
 	}
-	c.life, c.close = context.WithCancel(context.Background())
-	c.reserves = lane[api.ReserveBatchItem]{c: c, kind: reserveLane{}, size: maxBatch, most: batches}
-	c.actions = lane[api.Action]{c: c, kind: actionLane{}, size: maxBatch, most: batches}
+	c.lifetime, c.endLifetime = context.WithCancel(context.Background())
+	c.reserveBatcher = batcher[api.ReserveBatchItem]{client: c, builder: reserveRequestBuilder{}, maxSize: maxBatchSize, maxInFlight: maxBatchesInFlight}
+	c.actionBatcher = batcher[api.Action]{client: c, builder: actionRequestBuilder{}, maxSize: maxBatchSize, maxInFlight: maxBatchesInFlight}
 	if cfg.FixedNodes {
-		close(c.followed)
+		close(c.discoveryDone)
 	} else {
-		go c.follow(c.life)
+		go c.runDiscovery(c.lifetime)
 	}
 	return c, nil
 }
 
 // newDefaultHTTPClient returns the HTTP client that is used if Config.HTTP is nil.
-func newHTTP(t *tls.Config) *http.Client {
+func newDefaultHTTPClient(t *tls.Config) *http.Client {
 	dialer := net.Dialer{Timeout: dialTimeout}
-	return &http.Client{CheckRedirect: keepMethod, Transport: &http.Transport{
+	return &http.Client{CheckRedirect: blockMethodChangingRedirect, Transport: &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		DialContext:         dialer.DialContext,
 		TLSClientConfig:     offerOnlyHTTP1(t),
 		TLSHandshakeTimeout: dialTimeout,
-		MaxIdleConnsPerHost: connsPerNode,
+		MaxIdleConnsPerHost: maxIdleConnsPerNode,
 		IdleConnTimeout:     idleTimeout,
 	}}
 }
@@ -134,14 +134,14 @@ func offerOnlyHTTP1(original *tls.Config) *tls.Config {
 
 // blockMethodChangingRedirect stops a redirect that would turn a write into a GET request. The response to the GET
 // would be mistaken for the result of the write.
-func keepMethod(next *http.Request, via []*http.Request) error {
+func blockMethodChangingRedirect(next *http.Request, via []*http.Request) error {
 	if next.Method != via[0].Method {
 		return http.ErrUseLastResponse
 	}
 	return nil
 }
 
-func (c *Config) validate() error {
+func (c *Config) validateAndSetDefaults() error {
 	if c.Timeout < 0 || c.AttemptTimeout < 0 {
 		return errors.New("invalid client configuration: Timeout and AttemptTimeout must not be negative")
 	}
@@ -152,7 +152,7 @@ func (c *Config) validate() error {
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	c.AttemptTimeout = cmp.Or(c.AttemptTimeout, DefaultAttemptTimeout)
 	if c.HTTP == nil {
-		c.HTTP = newHTTP(c.TLS)
+		c.HTTP = newDefaultHTTPClient(c.TLS)
 	}
 	return nil
 }
@@ -160,18 +160,18 @@ func (c *Config) validate() error {
 // Close stops the client and closes its idle connections. Calls that are in progress fail shortly afterward,
 // but their requests may have taken effect.
 func (c *Client) Close() {
-	c.close()
-	<-c.followed
+	c.endLifetime()
+	<-c.discoveryDone
 	c.http.CloseIdleConnections()
 }
 
 // Nodes returns the base URLs of the nodes that the client currently uses.
-func (c *Client) Nodes() []string { return c.nodes.bases() }
+func (c *Client) Nodes() []string { return c.nodes.baseURLs() }
 
 // triggerDiscovery makes the client refresh its list of nodes soon.
-func (c *Client) wake() {
+func (c *Client) triggerDiscovery() {
 	select {
-	case c.lost <- struct{}{}:
+	case c.nodeFailed <- struct{}{}:
 	default:
 	}
 }

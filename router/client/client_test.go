@@ -18,7 +18,7 @@ import (
 	"stockade/router/api"
 )
 
-var one = api.ReserveRequest{SKU: "demo", Quantity: 1}
+var reserveOneUnit = api.ReserveRequest{SKU: "demo", Quantity: 1}
 
 // TestCallsShareRequests makes 100 concurrent calls. The first call must be sent alone, and the others must form
 // the next batches. Each call must get its own result.
@@ -27,14 +27,14 @@ func TestCallsShareRequests(t *testing.T) {
 		size  int
 		sizes []int
 	}{{100, []int{1, 99}}, {40, []int{1, 40, 40, 19}}} {
-		f := &fakeNodes{takes: 10 * time.Millisecond, reply: reserved}
-		inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
-			c.reserves.most, c.reserves.size = 1, row.size
+		f := &fakeNodes{latency: 10 * time.Millisecond, reply: replyReserved}
+		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+			c.reserveBatcher.maxInFlight, c.reserveBatcher.maxSize = 1, row.size
 			var calls sync.WaitGroup
 			begin := func(i int) {
 				calls.Go(func() {
 					key := fmt.Sprint("key-", i)
-					if r, err := c.Reserve(t.Context(), key, one); err != nil || r.ID != key {
+					if r, err := c.Reserve(t.Context(), key, reserveOneUnit); err != nil || r.ID != key {
 						t.Errorf("Reserve with the key %s returned %+v, %v, want the reservation of that key", key, r, err)
 					}
 				})
@@ -59,7 +59,7 @@ func TestCallsShareRequests(t *testing.T) {
 // TestRetries checks which failures are retried, after what delay, and with which idempotency key.
 func TestRetries(t *testing.T) {
 	stale := fakeReply{status: http.StatusOK, body: "{"}
-	busy := problem(http.StatusServiceUnavailable, "overloaded")
+	busy := problemReply(http.StatusServiceUnavailable, "overloaded")
 	busy.retryAfter = "2"
 	for _, row := range []struct {
 		name     string
@@ -69,19 +69,19 @@ func TestRetries(t *testing.T) {
 		want     error // If it is nil, the call must succeed.
 	}{
 		{"served", nil, 1, 0, 0, nil},
-		{"refused", []fakeReply{problem(409, "insufficient-stock")}, 1, 0, 0, InsufficientStock},
-		{"bad request", []fakeReply{problem(400, "invalid-request")}, 1, 0, 0, Code("invalid-request")},
+		{"refused", []fakeReply{problemReply(409, "insufficient-stock")}, 1, 0, 0, InsufficientStock},
+		{"bad request", []fakeReply{problemReply(400, "invalid-request")}, 1, 0, 0, Code("invalid-request")},
 		{"not done for now", []fakeReply{busy}, 2, 2 * time.Second, 3 * time.Second, nil},
 		{"too many", []fakeReply{{status: 429, retryAfter: "1", body: "slow down"}}, 2, time.Second, 1500 * time.Millisecond, nil},
-		{"unknown", []fakeReply{problem(504, "outcome-unknown")}, 2, 0, minBackoff, nil},
-		{"broken", []fakeReply{{err: errBroken}, {err: errBroken}}, 3, 0, 3 * minBackoff, nil},
+		{"unknown", []fakeReply{problemReply(504, "outcome-unknown")}, 2, 0, minBackoff, nil},
+		{"broken", []fakeReply{{err: errBrokenConnection}, {err: errBrokenConnection}}, 3, 0, 3 * minBackoff, nil},
 		{"a proxy's 502", []fakeReply{{status: 502, body: "<html>"}}, 2, 0, minBackoff, nil},
 		{"an answer that ends early", []fakeReply{stale}, 2, 0, minBackoff, nil},
 	} {
-		f := &fakeNodes{reply: failing(row.first...)}
-		inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
+		f := &fakeNodes{reply: failFirst(row.first...)}
+		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
 			began := time.Now()
-			r, err := c.Reserve(t.Context(), "", one)
+			r, err := c.Reserve(t.Context(), "", reserveOneUnit)
 			if row.want == nil && err != nil || row.want != nil && !errors.Is(err, row.want) || (r == nil) == (err == nil) {
 				t.Errorf("%s: Reserve returned %+v, %v, want the error %v", row.name, r, err, row.want)
 			}
@@ -102,8 +102,8 @@ func TestRetries(t *testing.T) {
 }
 
 // TestRetriesUntilTimeout checks the error of a call that runs out of time without a definitive response.
-func TestGivingUp(t *testing.T) {
-	unknown, busy := problem(504, "outcome-unknown"), problem(503, "overloaded")
+func TestRetriesUntilTimeout(t *testing.T) {
+	unknown, busy := problemReply(504, "outcome-unknown"), problemReply(503, "overloaded")
 	for _, row := range []struct {
 		name  string
 		reply func(q *fakeRequest) fakeReply
@@ -112,18 +112,18 @@ func TestGivingUp(t *testing.T) {
 	}{
 		{"never known", func(*fakeRequest) fakeReply { return unknown }, ErrUnknown, "outcome-unknown"},
 		{"never done", func(*fakeRequest) fakeReply { return busy }, ErrNothingDone, "overloaded"},
-		{"no node", func(*fakeRequest) fakeReply { return fakeReply{err: refusedDial()} }, ErrNothingDone, ""},
+		{"no node", func(*fakeRequest) fakeReply { return fakeReply{err: connectionRefusedError()} }, ErrNothingDone, ""},
 		{"once unknown, then not done", func(q *fakeRequest) fakeReply {
-			if q.n == 0 {
+			if q.sequence == 0 {
 				return unknown
 			}
 			return busy
 		}, ErrUnknown, "overloaded"},
 	} {
 		f := &fakeNodes{reply: row.reply}
-		inBubble(t, Config{Timeout: 3 * time.Second}, f, func(t *testing.T, c *Client) {
+		runInVirtualTime(t, Config{Timeout: 3 * time.Second}, f, func(t *testing.T, c *Client) {
 			began := time.Now()
-			_, err := c.Reserve(t.Context(), "k", one)
+			_, err := c.Reserve(t.Context(), "k", reserveOneUnit)
 			var e *Error
 			if !errors.Is(err, row.want) || !errors.As(err, &e) || e.Final || e.Key != "k" || e.Attempts != len(f.requests()) || e.Attempts < 2 {
 				t.Errorf("%s: got the error %v, want %v with the key k and every attempt counted", row.name, err, row.want)
@@ -143,8 +143,8 @@ func TestGivingUp(t *testing.T) {
 
 // TestLostCancellation checks that CancelKey reports an unknown outcome if its response is lost.
 func TestLostCancellation(t *testing.T) {
-	f := &fakeNodes{reply: func(*fakeRequest) fakeReply { return fakeReply{err: errBroken} }}
-	inBubble(t, Config{Timeout: time.Second}, f, func(t *testing.T, c *Client) {
+	f := &fakeNodes{reply: func(*fakeRequest) fakeReply { return fakeReply{err: errBrokenConnection} }}
+	runInVirtualTime(t, Config{Timeout: time.Second}, f, func(t *testing.T, c *Client) {
 		if _, err := c.CancelKey(t.Context(), "order", ""); !errors.Is(err, ErrUnknown) {
 			t.Errorf("CancelKey returned %v, want ErrUnknown", err)
 		}
@@ -153,13 +153,13 @@ func TestLostCancellation(t *testing.T) {
 
 // TestBatchItemsAreRetriedSeparately checks that only the items of a batch that have no definitive result are
 // retried.
-func TestItemsAreJudgedAlone(t *testing.T) {
+func TestBatchItemsAreRetriedSeparately(t *testing.T) {
 	seen := make(map[string]int)
-	f := &fakeNodes{takes: time.Millisecond}
+	f := &fakeNodes{latency: time.Millisecond}
 	f.reply = func(q *fakeRequest) fakeReply {
 		if len(q.keys) == 1 {
 			seen[q.keys[0]]++
-			return reserved(q)
+			return replyReserved(q)
 		}
 		var a api.BatchAnswer
 		for _, key := range q.keys {
@@ -179,11 +179,11 @@ func TestItemsAreJudgedAlone(t *testing.T) {
 		}
 		return fakeReply{status: http.StatusOK, body: a}
 	}
-	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
-		c.reserves.most, c.actions.most = 1, 1
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		c.reserveBatcher.maxInFlight, c.actionBatcher.maxInFlight = 1, 1
 		var first sync.WaitGroup
 		first.Go(func() { // This call is sent alone, so that the others form a batch.
-			if _, err := c.Reserve(t.Context(), "first", one); err != nil {
+			if _, err := c.Reserve(t.Context(), "first", reserveOneUnit); err != nil {
 				t.Error(err)
 			}
 		})
@@ -192,7 +192,7 @@ func TestItemsAreJudgedAlone(t *testing.T) {
 		keys := []string{"fine", "sold-out", "busy", "open", "empty"}
 		items := make([]api.ReserveBatchItem, len(keys))
 		for i, key := range keys {
-			items[i] = api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: one}
+			items[i] = api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: reserveOneUnit}
 		}
 		for i, r := range c.ReserveAll(t.Context(), items) {
 			switch {
@@ -209,27 +209,27 @@ func TestItemsAreJudgedAlone(t *testing.T) {
 }
 
 // TestFailedBatchIsRetried checks that all items are retried after a failure that affects the whole batch.
-func TestBatchesThatFailAsAWhole(t *testing.T) {
+func TestFailedBatchIsRetried(t *testing.T) {
 	for name, bad := range map[string]fakeReply{
-		"broken":           {err: errBroken},
-		"refused to begin": problem(503, "overloaded"),
+		"broken":           {err: errBrokenConnection},
+		"refused to begin": problemReply(503, "overloaded"),
 		"not JSON":         {status: 200, body: "["},
 		"too few results":  {status: 200, body: api.BatchAnswer{Results: []api.BatchResult{{Status: 201, Reservation: &api.Reservation{ID: "x"}}}}},
 	} {
 		failed := false
-		f := &fakeNodes{takes: time.Millisecond}
+		f := &fakeNodes{latency: time.Millisecond}
 		f.reply = func(q *fakeRequest) fakeReply {
 			if len(q.keys) > 1 && !failed {
 				failed = true
 				return bad
 			}
-			return reserved(q)
+			return replyReserved(q)
 		}
-		inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
-			c.reserves.most, c.actions.most = 1, 1
+		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+			c.reserveBatcher.maxInFlight, c.actionBatcher.maxInFlight = 1, 1
 			items := make([]api.ReserveBatchItem, 5)
 			for i := range items {
-				items[i] = api.ReserveBatchItem{IdempotencyKey: fmt.Sprint(i), ReserveRequest: one}
+				items[i] = api.ReserveBatchItem{IdempotencyKey: fmt.Sprint(i), ReserveRequest: reserveOneUnit}
 			}
 			for i, r := range c.ReserveAll(t.Context(), items) {
 				if r.Err != nil || r.Reservation.ID != items[i].IdempotencyKey {
@@ -246,16 +246,16 @@ func TestBatchesThatFailAsAWhole(t *testing.T) {
 // TestCallsEndWithTheirContext checks that a canceled call has an unknown outcome if it was sent, and no effect if
 // it was still queued.
 func TestCallsEndWithTheirContext(t *testing.T) {
-	f := &fakeNodes{takes: time.Second, reply: reserved}
-	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
-		c.reserves.most, c.actions.most = 1, 1
+	f := &fakeNodes{latency: time.Second, reply: replyReserved}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		c.reserveBatcher.maxInFlight, c.actionBatcher.maxInFlight = 1, 1
 		ctx, cancel := context.WithCancel(t.Context())
 		errs := make(map[string]error)
 		var calls sync.WaitGroup
 		var mu sync.Mutex
 		for _, key := range []string{"sent", "waiting"} {
 			calls.Go(func() {
-				_, err := c.Reserve(ctx, key, one)
+				_, err := c.Reserve(ctx, key, reserveOneUnit)
 				mu.Lock()
 				errs[key] = err
 				mu.Unlock()
@@ -276,11 +276,11 @@ func TestCallsEndWithTheirContext(t *testing.T) {
 
 // TestWaitingReserveIsNotBatched checks that a request that waits for units is sent alone and gets a longer
 // timeout.
-func TestWhoWaitsGoesAlone(t *testing.T) {
-	f := &fakeNodes{takes: 5 * time.Second, reply: reserved}
-	inBubble(t, Config{Timeout: time.Minute}, f, func(t *testing.T, c *Client) {
-		c.reserves.most, c.actions.most = 1, 1
-		r := one
+func TestWaitingReserveIsNotBatched(t *testing.T) {
+	f := &fakeNodes{latency: 5 * time.Second, reply: replyReserved}
+	runInVirtualTime(t, Config{Timeout: time.Minute}, f, func(t *testing.T, c *Client) {
+		c.reserveBatcher.maxInFlight, c.actionBatcher.maxInFlight = 1, 1
+		r := reserveOneUnit
 		r.WaitMS = 8000
 		var calls sync.WaitGroup
 		for i := range 3 {
@@ -292,7 +292,7 @@ func TestWhoWaitsGoesAlone(t *testing.T) {
 		}
 		calls.Wait()
 		for _, q := range f.requests() {
-			if q.path != reservations || q.timeout != 10*time.Second {
+			if q.path != reservationsPath || q.timeout != 10*time.Second {
 				t.Errorf("got a request for %s with the timeout %v, want a single reservation with 10s", q.path, q.timeout)
 			}
 		}
@@ -304,15 +304,15 @@ func TestWhoWaitsGoesAlone(t *testing.T) {
 
 // TestActions checks the requests that the action methods send, both alone and in a batch.
 func TestActions(t *testing.T) {
-	f := &fakeNodes{takes: time.Millisecond, reply: func(q *fakeRequest) fakeReply {
-		a := reserved(q)
-		if q.path != actionsBatch {
+	f := &fakeNodes{latency: time.Millisecond, reply: func(q *fakeRequest) fakeReply {
+		a := replyReserved(q)
+		if q.path != actionsBatchPath {
 			a.status = http.StatusOK
 		}
 		return a
 	}}
-	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
-		c.reserves.most, c.actions.most = 1, 1
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		c.reserveBatcher.maxInFlight, c.actionBatcher.maxInFlight = 1, 1
 		ctx, line := t.Context(), api.Line{SKU: "demo", Quantity: 1}
 		steps := []func() (*api.Reservation, error){
 			func() (*api.Reservation, error) { return c.Confirm(ctx, "r-1") },
@@ -364,16 +364,16 @@ func TestActions(t *testing.T) {
 // TestReadsHaveNoUnknownOutcome checks that a failed read returns ErrNothingDone. It also checks that a read
 // encodes the SKU in its path.
 func TestReadsHaveNoUnknownOutcome(t *testing.T) {
-	f := &fakeNodes{reply: func(*fakeRequest) fakeReply { return fakeReply{err: errBroken} }}
-	inBubble(t, Config{Timeout: time.Second}, f, func(t *testing.T, c *Client) {
-		if _, err := c.StrongAvailability(t.Context(), "demo"); !errors.Is(err, ErrNothingDone) || !errors.Is(err, errBroken) {
+	f := &fakeNodes{reply: func(*fakeRequest) fakeReply { return fakeReply{err: errBrokenConnection} }}
+	runInVirtualTime(t, Config{Timeout: time.Second}, f, func(t *testing.T, c *Client) {
+		if _, err := c.StrongAvailability(t.Context(), "demo"); !errors.Is(err, ErrNothingDone) || !errors.Is(err, errBrokenConnection) {
 			t.Errorf("StrongAvailability returned %v, want ErrNothingDone with the network error", err)
 		}
 	})
 	f = &fakeNodes{reply: func(q *fakeRequest) fakeReply {
 		return fakeReply{status: 200, body: api.Availability{SKU: q.path, Status: "on_sale", Available: 7}}
 	}}
-	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
 		a, err := c.Availability(t.Context(), "a b")
 		if err != nil || a.Available != 7 || a.SKU != "/v1/skus/~YSBi/availability" {
 			t.Errorf("Availability returned %+v, %v, want 7 units from the path with the encoded SKU", a, err)
@@ -389,7 +389,7 @@ func TestWaitingRoom(t *testing.T) {
 		}
 		return fakeReply{status: 201, body: api.PurchaseToken{Token: q.path + string(q.body), ExpiresAt: 1000}}
 	}}
-	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
 		if a, err := c.Admission(t.Context(), "demo"); err != nil || a.Admit != 7 || a.SKU != "/v1/skus/demo/admission" {
 			t.Errorf("Admission returned %+v, %v, want 7 visitors from /v1/skus/demo/admission", a, err)
 		}
@@ -401,11 +401,11 @@ func TestWaitingRoom(t *testing.T) {
 
 // TestClosedClient checks that Close fails both calls in progress and later calls.
 func TestClosedClient(t *testing.T) {
-	f := &fakeNodes{reply: func(*fakeRequest) fakeReply { return problem(503, "overloaded") }}
-	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
+	f := &fakeNodes{reply: func(*fakeRequest) fakeReply { return problemReply(503, "overloaded") }}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
 		ended := make(chan error)
 		go func() {
-			_, err := c.Reserve(t.Context(), "", one)
+			_, err := c.Reserve(t.Context(), "", reserveOneUnit)
 			ended <- err
 		}()
 		time.Sleep(time.Second)
@@ -413,7 +413,7 @@ func TestClosedClient(t *testing.T) {
 		if err := <-ended; !errors.Is(err, ErrClosed) {
 			t.Errorf("the call in progress returned %v, want ErrClosed", err)
 		}
-		if _, err := c.Reserve(t.Context(), "", one); !errors.Is(err, ErrClosed) {
+		if _, err := c.Reserve(t.Context(), "", reserveOneUnit); !errors.Is(err, ErrClosed) {
 			t.Errorf("a call after Close returned %v, want ErrClosed", err)
 		}
 	})
@@ -421,7 +421,7 @@ func TestClosedClient(t *testing.T) {
 
 // TestMisconfigurationFailsImmediately checks that a call with a TLS problem or an invalid key sends nothing and
 // does not wait for its timeout.
-func TestWrongSettings(t *testing.T) {
+func TestMisconfigurationFailsImmediately(t *testing.T) {
 	handler := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a request was sent") })
 	secure, plain := httptest.NewTLSServer(handler), httptest.NewServer(handler)
 	defer secure.Close()
@@ -436,7 +436,7 @@ func TestWrongSettings(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err = c.Reserve(t.Context(), row.key, one); !errors.Is(err, ErrNothingDone) || !strings.Contains(err.Error(), row.says) {
+		if _, err = c.Reserve(t.Context(), row.key, reserveOneUnit); !errors.Is(err, ErrNothingDone) || !strings.Contains(err.Error(), row.says) {
 			t.Errorf("%s: got %v, want ErrNothingDone with a message about %q", row.node, err, row.says)
 		}
 		c.Close()
@@ -477,7 +477,7 @@ func TestConfig(t *testing.T) {
 	for address, want := range map[string]string{
 		"a:8400": "http://a:8400", "https://shop.example.com": "https://shop.example.com", "http://[::1]:8400/": "http://[::1]:8400",
 	} {
-		if got, err := baseURL(address); err != nil || got != want {
+		if got, err := parseBaseURL(address); err != nil || got != want {
 			t.Errorf("parseBaseURL(%q) returned %s, %v, want %s", address, got, err, want)
 		}
 	}
@@ -485,7 +485,7 @@ func TestConfig(t *testing.T) {
 
 // TestRedirectedWrite checks that a confirm fails if a redirect would turn it into a GET request. The status 200 of
 // that request must not count as a sale.
-func TestRedirectedChange(t *testing.T) {
+func TestRedirectedWrite(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {
 			http.Redirect(w, r, "/elsewhere", http.StatusMovedPermanently)
@@ -504,9 +504,9 @@ func TestRedirectedChange(t *testing.T) {
 
 // TestRejectedPatchKeepsUnknownOutcome checks that a policy change stays unknown if its retry is rejected. The
 // request has no idempotency key, so the rejection says nothing about an earlier attempt whose response was lost.
-func TestRefusedPatch(t *testing.T) {
-	f := &fakeNodes{reply: failing(fakeReply{err: errBroken}, problem(404, "sku-not-found"))}
-	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
+func TestRejectedPatchKeepsUnknownOutcome(t *testing.T) {
+	f := &fakeNodes{reply: failFirst(fakeReply{err: errBrokenConnection}, problemReply(404, "sku-not-found"))}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
 		if _, err := (&Stock{c: c}).Change(t.Context(), "demo", map[string]any{"max_per_buyer": 1}); !errors.Is(err, ErrUnknown) {
 			t.Errorf("Change returned %v, want ErrUnknown", err)
 		}

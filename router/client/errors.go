@@ -98,7 +98,7 @@ func (e *Error) Error() string {
 	if e.Attempts == 1 {
 		attempts = "attempt"
 	}
-	text := fmt.Sprintf("%s: %v after %d %s in %v", e.Op, e.outcome(), e.Attempts, attempts, e.Took.Round(time.Millisecond))
+	text := fmt.Sprintf("%s: %v after %d %s in %v", e.Op, e.outcomeSentinel(), e.Attempts, attempts, e.Took.Round(time.Millisecond))
 	if e.Node != "" {
 		text += " (last node " + e.Node + ")"
 	}
@@ -114,7 +114,7 @@ func (e *Error) Error() string {
 	return text
 }
 
-func (e *Error) outcome() error {
+func (e *Error) outcomeSentinel() error {
 	if e.Unknown {
 		return ErrUnknown
 	}
@@ -126,7 +126,7 @@ func (e *Error) Is(target error) bool {
 	if code, ok := target.(Code); ok {
 		return e.Problem != nil && e.Problem.Code == string(code)
 	}
-	return !e.Final && target == e.outcome()
+	return !e.Final && target == e.outcomeSentinel()
 }
 
 // Unwrap returns e.Err.

@@ -27,12 +27,12 @@ const (
 
 	// streamIdleTimeout is how long a stream may be silent before the client abandons it. It is three times the
 	// interval at which nodes send checkpoints.
-	silence = 45 * time.Second
+	streamIdleTimeout = 45 * time.Second
 	// maxEventBytes limits a line of the stream. It fits an event with 32 cart lines, its text fields, and a cursor
 	// for 1,000 shards.
-	maxEvent = 64 << 10
+	maxEventBytes = 64 << 10
 	// maxStreamErrorBytes limits how much of an error response to a stream request is read.
-	refusedEvents = 64 << 10
+	maxStreamErrorBytes = 64 << 10
 )
 
 // Watch returns an iterator over the cluster's events. If after is empty, the stream starts now. If after is
@@ -58,25 +58,25 @@ func (c *Client) Watch(ctx context.Context, after string) iter.Seq2[api.Event, e
 // stream starts with a checkpoint, and has one about every 15 seconds while it is idle.
 func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, error] {
 	return func(yield func(api.Event, error) bool) {
-		first := after
+		initialCursor := after
 		var n *node
 		for failures := 0; ; failures++ {
-			began := after
+			cursorBefore := after
 			n = c.nodes.pick(time.Now(), n)
 			more, err := readEvents(ctx, c, n, &after, yield)
 			if !more {
 				return
 			}
-			unreachable := after == first && failures+1 >= c.nodes.size()
+			unreachable := after == initialCursor && failures+1 >= c.nodes.size()
 			if e := (*Error)(nil); errors.As(err, &e) && e.Final || unreachable || ctx.Err() != nil {
 				yield(api.Event{}, errors.Join(err, ctx.Err()))
 				return
 			}
-			if after != began {
+			if after != cursorBefore {
 				failures = 0
 				n = nil // The stream made progress, so the reconnect is a first attempt, which avoids fallback nodes.
 			}
-			if !pause(ctx, backoff(failures)) {
+			if !sleep(ctx, backoff(failures)) {
 				yield(api.Event{}, ctx.Err())
 				return
 			}
@@ -91,9 +91,9 @@ func readEvents(
 ) (more bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silent := time.AfterFunc(silence, func() { cancel(errUnresponsive) })
-	defer silent.Stop()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.base+"/v1/events?after="+url.QueryEscape(*after), nil)
+	idleTimer := time.AfterFunc(streamIdleTimeout, func() { cancel(errUnresponsive) })
+	defer idleTimer.Stop()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.baseURL+"/v1/events?after="+url.QueryEscape(*after), nil)
 	if err != nil {
 		return true, err
 	}
@@ -106,31 +106,31 @@ func readEvents(
 	res, err := c.http.Do(req)
 	stopMonitor()
 	if err != nil {
-		c.nodes.failed(n, time.Now())
-		c.wake()
+		c.nodes.recordFailure(n, time.Now())
+		c.triggerDiscovery()
 		return true, err
 	}
 	defer func() { _ = res.Body.Close() }()
 	if res.StatusCode != http.StatusOK {
-		return true, refusedStream(n, res)
+		return true, streamRequestError(n, res)
 	}
-	c.nodes.works(n)
-	lines := bufio.NewReaderSize(res.Body, maxEvent)
+	c.nodes.recordSuccess(n)
+	lines := bufio.NewReaderSize(res.Body, maxEventBytes)
 	for {
 		line, err := lines.ReadSlice('\n')
 		if err != nil {
 			if errors.Is(context.Cause(ctx), errUnresponsive) {
 				c.nodes.suspend(n, time.Now())
 			}
-			return true, fmt.Errorf("read events from %s: %w", n.base, err)
+			return true, fmt.Errorf("read events from %s: %w", n.baseURL, err)
 		}
-		silent.Reset(silence)
+		idleTimer.Reset(streamIdleTimeout)
 		var e api.Event
 		if err := json.Unmarshal(bytes.TrimSpace(line), &e); err != nil {
-			return true, fmt.Errorf("read events from %s: %w", n.base, err)
+			return true, fmt.Errorf("read events from %s: %w", n.baseURL, err)
 		}
 		if !hasRequiredFields(&e) {
-			return true, fmt.Errorf("read events from %s: unexpected line %.200q: %w", n.base, line, errMissingFields)
+			return true, fmt.Errorf("read events from %s: unexpected line %.200q: %w", n.baseURL, line, errMissingFields)
 		}
 		if !yield(e, nil) {
 			return false, nil
@@ -140,15 +140,15 @@ func readEvents(
 }
 
 // streamRequestError converts an error response to a stream request into an error.
-func refusedStream(n *node, res *http.Response) error {
-	e := &Error{Op: "events", Attempts: 1, Node: n.base, Final: res.StatusCode/100 == 4}
-	text, err := io.ReadAll(io.LimitReader(res.Body, refusedEvents))
+func streamRequestError(n *node, res *http.Response) error {
+	e := &Error{Op: "events", Attempts: 1, Node: n.baseURL, Final: res.StatusCode/100 == 4}
+	text, err := io.ReadAll(io.LimitReader(res.Body, maxStreamErrorBytes))
 	if err == nil {
 		e.Problem = new(api.Problem)
 		err = json.Unmarshal(text, e.Problem)
 	}
 	if err != nil {
-		return fmt.Errorf("%s returned %s: %.200q", n.base, res.Status, bytes.TrimSpace(text))
+		return fmt.Errorf("%s returned %s: %.200q", n.baseURL, res.Status, bytes.TrimSpace(text))
 	}
 	return e
 }

@@ -60,7 +60,7 @@ func (c *Client) monitor(n *node, delay time.Duration, abandon context.CancelCau
 				return
 			}
 			since = time.Now()
-			if !pause(ctx, recheckInterval) {
+			if !sleep(ctx, recheckInterval) {
 				return
 			}
 		}
@@ -86,7 +86,7 @@ func (c *Client) checkSince(n *node, since time.Time, headStart time.Duration) *
 		check.unresponsive = c.isUnresponsive(n, headStart)
 		if check.unresponsive {
 			c.nodes.suspend(n, time.Now())
-			c.wake()
+			c.triggerDiscovery()
 		}
 	}()
 	return check
@@ -95,7 +95,7 @@ func (c *Client) checkSince(n *node, since time.Time, headStart time.Duration) *
 // isUnresponsive probes n, and after headStart also the other nodes. It reports whether another node responds, and n
 // still has not responded after twice the time that the other node needed. This margin grows when everything is slow.
 func (c *Client) isUnresponsive(n *node, headStart time.Duration) bool {
-	ctx, cancel := context.WithTimeout(c.life, checkTimeout)
+	ctx, cancel := context.WithTimeout(c.lifetime, checkTimeout)
 	defer cancel()
 	others := c.nodes.alternatives(n)
 	nodeResponded := make(chan struct{}, 1)
@@ -129,7 +129,7 @@ func (c *Client) isUnresponsive(n *node, headStart time.Duration) bool {
 
 // probe signals on responded if the node responds, with any status.
 func (c *Client) probe(ctx context.Context, n *node, responded chan<- struct{}) {
-	response := c.exchange(ctx, n, &request{method: http.MethodHead, path: probePath, timeout: checkTimeout})
+	response := c.roundTrip(ctx, n, &request{method: http.MethodHead, path: probePath, timeout: checkTimeout})
 	if response.status != 0 {
 		responded <- struct{}{}
 	}

@@ -13,12 +13,12 @@ import (
 
 var threeNodes = []string{"n1:1", "n2:1", "n3:1"}
 
-// reservedOrAvailable responds to reserve requests and to reads of availability.
-func reservedOrAvailable(q *fakeRequest) fakeReply {
+// replyReservedOrAvailable responds to reserve requests and to reads of availability.
+func replyReservedOrAvailable(q *fakeRequest) fakeReply {
 	if strings.HasSuffix(q.path, "/availability") {
 		return fakeReply{status: http.StatusOK, body: api.Availability{SKU: "demo", Status: "on_sale"}}
 	}
-	return reserved(q)
+	return replyReserved(q)
 }
 
 // TestFrozenNodeFailsNoCall runs batched calls, reads and waiting calls while one of three nodes is frozen.
@@ -26,9 +26,9 @@ func TestFrozenNodeFailsNoCall(t *testing.T) {
 	const concurrentCalls, rounds = 30, 12
 	for _, timeout := range []time.Duration{300 * time.Millisecond, 2 * time.Second, DefaultTimeout} {
 		for _, frozen := range threeNodes {
-			f := &fakeNodes{takes: 10 * time.Millisecond, reply: reservedOrAvailable}
+			f := &fakeNodes{latency: 10 * time.Millisecond, reply: replyReservedOrAvailable}
 			f.frozen.Store(frozen)
-			inBubble(t, Config{Nodes: threeNodes, Timeout: timeout}, f, func(t *testing.T, c *Client) {
+			runInVirtualTime(t, Config{Nodes: threeNodes, Timeout: timeout}, f, func(t *testing.T, c *Client) {
 				for round := 0; round < rounds && !t.Failed(); round++ {
 					var calls sync.WaitGroup
 					for i := range concurrentCalls {
@@ -39,7 +39,7 @@ func TestFrozenNodeFailsNoCall(t *testing.T) {
 						})
 					}
 					calls.Wait()
-					pause(t.Context(), time.Second) // Later rounds run after the suspension of the node has ended.
+					sleep(t.Context(), time.Second) // Later rounds run after the suspension of the node has ended.
 				}
 			})
 		}
@@ -49,7 +49,7 @@ func TestFrozenNodeFailsNoCall(t *testing.T) {
 func callOfKind(t *testing.T, c *Client, kind int) (err error) {
 	switch kind {
 	case 0:
-		_, err = c.Reserve(t.Context(), "", one)
+		_, err = c.Reserve(t.Context(), "", reserveOneUnit)
 	case 1:
 		_, err = c.Availability(t.Context(), "demo")
 	default:
@@ -65,8 +65,8 @@ func TestSlowNodesKeepTheirAttempts(t *testing.T) {
 		nodes  []string
 		probes int64
 	}{{threeNodes, 3}, {threeNodes[:1], 0}} {
-		f := &fakeNodes{takes: 290 * time.Millisecond, reply: reservedOrAvailable}
-		inBubble(t, Config{Nodes: row.nodes, Timeout: 300 * time.Millisecond}, f, func(t *testing.T, c *Client) {
+		f := &fakeNodes{latency: 290 * time.Millisecond, reply: replyReservedOrAvailable}
+		runInVirtualTime(t, Config{Nodes: row.nodes, Timeout: 300 * time.Millisecond}, f, func(t *testing.T, c *Client) {
 			var calls sync.WaitGroup
 			for range concurrentCalls {
 				calls.Go(func() {
@@ -86,8 +86,8 @@ func TestSlowNodesKeepTheirAttempts(t *testing.T) {
 
 // TestNodeFreezesDuringWait freezes a node after it has passed the first check of a long attempt.
 func TestNodeFreezesDuringWait(t *testing.T) {
-	f := &fakeNodes{takes: 4 * time.Second, reply: reserved}
-	inBubble(t, Config{Nodes: threeNodes}, f, func(t *testing.T, c *Client) {
+	f := &fakeNodes{latency: 4 * time.Second, reply: replyReserved}
+	runInVirtualTime(t, Config{Nodes: threeNodes}, f, func(t *testing.T, c *Client) {
 		time.AfterFunc(time.Second, func() { f.frozen.Store(f.requests()[0].host) })
 		if _, err := c.Reserve(t.Context(), "", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 9000}); err != nil {
 			t.Errorf("got %v, want a reservation from another node", err)
@@ -102,7 +102,7 @@ func TestStreamLeavesFrozenNode(t *testing.T) {
 			return fakeReply{status: http.StatusOK, body: `{"cursor":"c1"}` + "\n"}
 		}}
 		f.frozen.Store(frozen)
-		inBubble(t, Config{Nodes: threeNodes}, f, func(t *testing.T, c *Client) {
+		runInVirtualTime(t, Config{Nodes: threeNodes}, f, func(t *testing.T, c *Client) {
 			began := time.Now()
 			for _, err := range c.Events(t.Context(), "") {
 				if took := time.Since(began); err != nil || took > time.Second {
@@ -118,13 +118,13 @@ func TestStreamLeavesFrozenNode(t *testing.T) {
 func TestForeignSuccess(t *testing.T) {
 	for _, body := range []string{"", "<html>Sign in</html>", "null", "{}", "[]", `{"status":"queued"}`, `{"id":"r-`} {
 		f := &fakeNodes{reply: func(*fakeRequest) fakeReply { return fakeReply{status: http.StatusOK, body: body + "\n"} }}
-		inBubble(t, Config{Timeout: time.Second}, f, func(t *testing.T, c *Client) {
+		runInVirtualTime(t, Config{Timeout: time.Second}, f, func(t *testing.T, c *Client) {
 			check := func(op string, err, want error) {
 				if !errors.Is(err, want) {
 					t.Errorf("%s with the body %q: got %v, want %v", op, body, err, want)
 				}
 			}
-			_, err := c.Reserve(t.Context(), "", one)
+			_, err := c.Reserve(t.Context(), "", reserveOneUnit)
 			check("reserve", err, ErrUnknown)
 			_, err = (&Stock{c}).Pause(t.Context(), "", "demo")
 			check("pause", err, ErrUnknown)

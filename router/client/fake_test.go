@@ -23,12 +23,12 @@ import (
 // fakeNodes simulates the nodes of a cluster as an http.RoundTripper. Each test defines the responses with the
 // reply function. Requests for the list of nodes are served from nodeLists.
 type fakeNodes struct {
-	mu    sync.Mutex
-	takes time.Duration // How long each request takes.
-	reply func(q *fakeRequest) fakeReply
-	got   []*fakeRequest
-	lists map[string]api.NodeList // By host. Other hosts refuse the connection.
-	asked map[string]int          // The number of requests for the node list, by host.
+	mu               sync.Mutex
+	latency          time.Duration // How long each request takes.
+	reply            func(q *fakeRequest) fakeReply
+	received         []*fakeRequest
+	nodeLists        map[string]api.NodeList // By host. Other hosts refuse the connection.
+	nodeListRequests map[string]int          // The number of requests for the node list, by host.
 
 	frozen atomic.Value // The host that accepts requests and never responds.
 	probes atomic.Int64 // The number of probes that the other hosts have received.
@@ -40,7 +40,7 @@ type fakeRequest struct {
 	timeout                          time.Duration
 	keys                             []string // The idempotency keys or reservation IDs of the items.
 	body                             []byte
-	n                                int // The sequence number of the request, from 0.
+	sequence                         int // The sequence number of the request, from 0.
 }
 
 type fakeReply struct {
@@ -50,9 +50,9 @@ type fakeReply struct {
 	err        error
 }
 
-var errBroken = errors.New("the connection broke")
+var errBrokenConnection = errors.New("the connection broke")
 
-func refusedDial() error {
+func connectionRefusedError() error {
 	return &net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}
 }
 
@@ -70,20 +70,20 @@ func (f *fakeNodes) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if r.Method == http.MethodHead {
 		f.probes.Add(1)
-		return response(fakeReply{status: http.StatusOK, body: ""})
+		return toHTTPResponse(fakeReply{status: http.StatusOK, body: ""})
 	}
 	if r.URL.Path == "/v1/nodes" {
 		f.mu.Lock()
-		list, ok := f.lists[r.URL.Host]
-		if f.asked == nil {
-			f.asked = make(map[string]int)
+		list, ok := f.nodeLists[r.URL.Host]
+		if f.nodeListRequests == nil {
+			f.nodeListRequests = make(map[string]int)
 		}
-		f.asked[r.URL.Host]++
+		f.nodeListRequests[r.URL.Host]++
 		f.mu.Unlock()
 		if !ok {
-			return nil, refusedDial()
+			return nil, connectionRefusedError()
 		}
-		return response(fakeReply{status: http.StatusOK, body: list})
+		return toHTTPResponse(fakeReply{status: http.StatusOK, body: list})
 	}
 	q := &fakeRequest{host: r.URL.Host, method: r.Method, path: r.URL.RequestURI(), key: r.Header.Get("Idempotency-Key"), ifMatch: r.Header.Get("If-Match"), body: body}
 	ms, _ := strconv.Atoi(r.Header.Get("X-Timeout-Ms"))
@@ -106,18 +106,18 @@ func (f *fakeNodes) RoundTrip(r *http.Request) (*http.Response, error) {
 		q.keys = []string{q.key}
 	}
 	f.mu.Lock()
-	q.n = len(f.got)
-	f.got = append(f.got, q)
+	q.sequence = len(f.received)
+	f.received = append(f.received, q)
 	f.mu.Unlock()
 	select {
-	case <-time.After(f.takes):
+	case <-time.After(f.latency):
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	}
 	if err := f.hangIfFrozen(r); err != nil {
 		return nil, err
 	}
-	return response(f.reply(q))
+	return toHTTPResponse(f.reply(q))
 }
 
 // hangIfFrozen blocks a request to the frozen host until the client gives up.
@@ -129,7 +129,7 @@ func (f *fakeNodes) hangIfFrozen(r *http.Request) error {
 	return context.Cause(r.Context())
 }
 
-func response(a fakeReply) (*http.Response, error) {
+func toHTTPResponse(a fakeReply) (*http.Response, error) {
 	if a.err != nil {
 		return nil, a.err
 	}
@@ -152,11 +152,11 @@ func response(a fakeReply) (*http.Response, error) {
 func (f *fakeNodes) requests() []*fakeRequest {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return append([]*fakeRequest(nil), f.got...)
+	return append([]*fakeRequest(nil), f.received...)
 }
 
 // replyReserved responds to every item with a reservation whose ID is the item's key.
-func reserved(q *fakeRequest) fakeReply {
+func replyReserved(q *fakeRequest) fakeReply {
 	if !strings.HasSuffix(q.path, "/batch") {
 		return fakeReply{status: http.StatusCreated, body: api.Reservation{ID: cmp.Or(q.keys[0], "r-1"), Status: api.StatusReserved}}
 	}
@@ -167,29 +167,29 @@ func reserved(q *fakeRequest) fakeReply {
 	return fakeReply{status: http.StatusOK, body: a}
 }
 
-func problem(status int, code string) fakeReply {
+func problemReply(status int, code string) fakeReply {
 	return fakeReply{status: status, body: api.Problem{Status: status, Code: code, Detail: "it is so"}}
 }
 
 // failFirst returns a reply function that sends the given replies in order, and then successful reservations.
-func failing(replies ...fakeReply) func(*fakeRequest) fakeReply {
+func failFirst(replies ...fakeReply) func(*fakeRequest) fakeReply {
 	return func(q *fakeRequest) fakeReply {
-		if q.n < len(replies) {
-			return replies[q.n]
+		if q.sequence < len(replies) {
+			return replies[q.sequence]
 		}
-		return reserved(q)
+		return replyReserved(q)
 	}
 }
 
 // runInVirtualTime runs a test in virtual time, with a client that is connected to the fake nodes.
-func inBubble(t *testing.T, cfg Config, f *fakeNodes, test func(t *testing.T, c *Client)) {
+func runInVirtualTime(t *testing.T, cfg Config, f *fakeNodes, test func(t *testing.T, c *Client)) {
 	t.Helper()
 	simtime.Test(t, func(t *testing.T) {
 		cfg.HTTP = &http.Client{Transport: f}
 		if cfg.Nodes == nil {
 			cfg.Nodes = []string{"n1:1"}
 		}
-		if f.lists == nil {
+		if f.nodeLists == nil {
 			cfg.FixedNodes = true
 		}
 		c, err := New(cfg)

@@ -14,15 +14,15 @@ var fiveNodes = []string{"n1:1", "n2:1", "n3:1", "n4:1", "n5:1"}
 
 // reportFallback makes all five nodes report the given host as the fallback node. An empty host means none.
 func (f *fakeNodes) reportFallback(host string) {
-	list := listOf("c", fiveNodes...)
+	list := newNodeListResponse("c", fiveNodes...)
 	for i := range list.Nodes {
 		list.Nodes[i].Fallback = list.Nodes[i].HTTP == host
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.lists = make(map[string]api.NodeList)
+	f.nodeLists = make(map[string]api.NodeList)
 	for _, node := range fiveNodes {
-		f.lists[node] = list
+		f.nodeLists[node] = list
 	}
 }
 
@@ -30,12 +30,12 @@ func (f *fakeNodes) reportFallback(host string) {
 // Nodes of older releases report no fallback node.
 func TestClientSparesFallbackNode(t *testing.T) {
 	const calls = 60
-	f := &fakeNodes{reply: reservedOrAvailable}
+	f := &fakeNodes{reply: replyReservedOrAvailable}
 	f.reportFallback("")
-	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
 		for _, fallback := range []string{"n1:1", "n3:1", ""} {
 			f.reportFallback(fallback)
-			pause(t.Context(), followEvery+time.Second)
+			sleep(t.Context(), discoveryInterval+time.Second)
 			earlier := len(f.requests())
 			for i := range calls {
 				if err := callOfKind(t, c, i%3); err != nil {
@@ -66,18 +66,18 @@ func TestClientSparesFallbackNode(t *testing.T) {
 func TestClientUsesFallbackNode(t *testing.T) {
 	const fallback = "n3:1"
 	for name, failure := range map[string]fakeReply{
-		"down":              {err: refusedDial()},
-		"broken connection": {err: errBroken},
-		"not ready":         problem(http.StatusServiceUnavailable, "not-ready"),
+		"down":              {err: connectionRefusedError()},
+		"broken connection": {err: errBrokenConnection},
+		"not ready":         problemReply(http.StatusServiceUnavailable, "not-ready"),
 	} {
 		f := &fakeNodes{reply: func(request *fakeRequest) fakeReply {
 			if request.host != fallback {
 				return failure
 			}
-			return reservedOrAvailable(request)
+			return replyReservedOrAvailable(request)
 		}}
 		f.reportFallback(fallback)
-		inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
+		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
 			synctest.Wait()
 			for i := range 12 {
 				if err := callOfKind(t, c, i%3); err != nil {

@@ -16,16 +16,16 @@ import (
 )
 
 // fixedTransport is an http.RoundTripper that gives every request the same response.
-type replier struct {
+type fixedTransport struct {
 	status     int
 	retryAfter string
 	body       []byte
 }
 
 // RoundTrip implements http.RoundTripper.
-func (r *replier) RoundTrip(q *http.Request) (*http.Response, error) {
+func (r *fixedTransport) RoundTrip(q *http.Request) (*http.Response, error) {
 	if q.URL.Host == "" {
-		return nil, refusedDial() // A real transport would fail in the same way.
+		return nil, connectionRefusedError() // A real transport would fail in the same way.
 	}
 	header := http.Header{}
 	if r.retryAfter != "" {
@@ -35,7 +35,7 @@ func (r *replier) RoundTrip(q *http.Request) (*http.Response, error) {
 }
 
 // newFixedClient returns a client that gets the same response to every request.
-func clientOf(t *testing.T, r *replier) *Client {
+func newFixedClient(t *testing.T, r *fixedTransport) *Client {
 	c, err := New(Config{Nodes: []string{"n1:1"}, FixedNodes: true, HTTP: &http.Client{Transport: r}})
 	if err != nil {
 		t.Fatal(err)
@@ -47,19 +47,19 @@ func clientOf(t *testing.T, r *replier) *Client {
 // These constants limit the memory for handling a response. The body is read into a growing buffer, and each
 // three-byte "{}," in a list becomes a struct in a growing slice. That was measured at 42 bytes per input byte,
 // plus up to 22 KiB for the request.
-const answerPerByte, answerAlways = 128, 256 << 10
+const responseAllocPerByte, responseBaseAlloc = 128, 256 << 10
 
 // FuzzAnswer checks that any response gives each item of a batch exactly one result. A success must have a
 // reservation, and a rejection must have a problem.
 func FuzzAnswer(f *testing.F) {
-	results := func(r ...api.BatchResult) []byte { return document(f, api.BatchAnswer{Results: r}) }
+	results := func(r ...api.BatchResult) []byte { return mustMarshal(f, api.BatchAnswer{Results: r}) }
 	held := api.BatchResult{Status: http.StatusCreated, Reservation: &api.Reservation{ID: "r-1", Status: api.StatusReserved}}
 	gone := api.BatchResult{Status: http.StatusConflict, Problem: &api.Problem{Status: http.StatusConflict, Code: "insufficient-stock"}}
-	f.Add(http.StatusCreated, "", document(f, held.Reservation))
+	f.Add(http.StatusCreated, "", mustMarshal(f, held.Reservation))
 	f.Add(http.StatusOK, "", results(held, gone))
 	f.Add(http.StatusOK, "", results(gone))
 	f.Add(http.StatusOK, "", results(api.BatchResult{Status: http.StatusOK}, api.BatchResult{Status: http.StatusServiceUnavailable}))
-	f.Add(http.StatusServiceUnavailable, "2", document(f, api.Problem{Status: http.StatusServiceUnavailable, Code: "overloaded"}))
+	f.Add(http.StatusServiceUnavailable, "2", mustMarshal(f, api.Problem{Status: http.StatusServiceUnavailable, Code: "overloaded"}))
 	f.Add(http.StatusTooManyRequests, "-1", []byte(`{"code":""}`))
 	f.Add(http.StatusServiceUnavailable, "9223372036", []byte(""))
 	f.Add(http.StatusServiceUnavailable, "18446744074", []byte(""))
@@ -67,17 +67,17 @@ func FuzzAnswer(f *testing.F) {
 	f.Add(http.StatusOK, "", []byte(`{"results":[`+strings.Repeat("{},", 5000)+`{}]}`))
 	f.Add(http.StatusOK, "", []byte(`{"lines":[`+strings.Repeat("{},", 5000)+`{}]}`))
 	f.Fuzz(func(t *testing.T, status int, retryAfter string, body []byte) {
-		c := clientOf(t, &replier{status, retryAfter, body})
+		c := newFixedClient(t, &fixedTransport{status, retryAfter, body})
 		for _, size := range []int{1, 2} {
-			batch := make([]*item[api.Action], size)
+			batch := make([]*batchItem[api.Action], size)
 			for i := range batch {
-				batch[i] = &item[api.Action]{value: api.Action{Op: api.ActionCancel, ID: "r-1"}, deadline: time.Now().Add(time.Minute), answered: make(chan struct{})}
+				batch[i] = &batchItem[api.Action]{value: api.Action{Op: api.ActionCancel, ID: "r-1"}, deadline: time.Now().Add(time.Minute), completed: make(chan struct{})}
 			}
-			fuzzing.InProportion(t, body, answerPerByte, answerAlways, func() { c.actions.send(batch) })
+			fuzzing.InProportion(t, body, responseAllocPerByte, responseBaseAlloc, func() { c.actionBatcher.send(batch) })
 			for _, it := range batch {
-				<-it.answered
-				checkVerdict(t, &it.verdict, it.result, status)
-				if wait := (&call{c: c, attempts: 1}).wait(it.verdict); wait < 0 || wait < it.verdict.retryAfter {
+				<-it.completed
+				checkAttemptResult(t, &it.result, it.reservation, status)
+				if wait := (&call{client: c, attempts: 1}).retryDelay(it.result); wait < 0 || wait < it.result.retryAfter {
 					t.Errorf("Retry-After %q gave a delay of %v, want at least the requested delay", retryAfter, wait)
 				}
 			}
@@ -86,19 +86,19 @@ func FuzzAnswer(f *testing.F) {
 }
 
 // checkAttemptResult checks the invariants of an attempt's result that the retry loop relies on.
-func checkVerdict(t *testing.T, v *verdict, result *api.Reservation, status int) {
+func checkAttemptResult(t *testing.T, v *attemptResult, result *api.Reservation, status int) {
 	t.Helper()
 	switch {
-	case v.kind == done && (status/100 != 2 || result == nil),
-		v.kind == refused && v.problem == nil,
-		v.kind == elsewhere,
+	case v.outcome == outcomeSucceeded && (status/100 != 2 || result == nil),
+		v.outcome == outcomeRejected && v.problem == nil,
+		v.outcome == outcomeNodeUnreachable,
 		v.problem != nil && v.problem.Code == "" && status/100 != 2:
 		t.Errorf("status %d gave the inconsistent result %+v with the reservation %+v", status, v, result)
 	}
 }
 
 // mustMarshal encodes a value as JSON.
-func document(f *testing.F, v any) []byte {
+func mustMarshal(f *testing.F, v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {
 		f.Fatal(err)
@@ -108,19 +108,19 @@ func document(f *testing.F, v any) []byte {
 
 // These constants limit the memory for handling a list of nodes. The client sends a request to each listed node,
 // which takes about 10 KiB, and an entry in the list takes about 40 bytes.
-const nodesPerByte, nodesAlways = 1024, 256 << 10
+const nodeListAllocPerByte, nodeListBaseAlloc = 1024, 256 << 10
 
 // FuzzNodes checks that the client still has valid node addresses after any response to a request for the list of
 // nodes.
 func FuzzNodes(f *testing.F) {
-	f.Add(document(f, api.NodeList{ClusterID: "c", Nodes: []api.NodeAddress{{ID: "a", HTTP: "h:1", Alive: true}, {ID: "b", HTTP: "0.0.0.0:1", Alive: true}, {ID: "c", HTTP: "[::1]:1", Alive: true}}}))
+	f.Add(mustMarshal(f, api.NodeList{ClusterID: "c", Nodes: []api.NodeAddress{{ID: "a", HTTP: "h:1", Alive: true}, {ID: "b", HTTP: "0.0.0.0:1", Alive: true}, {ID: "c", HTTP: "[::1]:1", Alive: true}}}))
 	f.Add([]byte(`{"nodes":[{"http":"n1:1","alive":true},{"http":":1","alive":true}]}`))
 	f.Add([]byte(`{"nodes":[{"http":"x/y:1","alive":true},{"http":"\u0000:1","alive":true},{"http":"a@b:1","alive":true}]}`))
 	f.Add([]byte(`{"nodes":[` + strings.Repeat("{},", 5000) + `{}]}`))
 	f.Add([]byte(`null`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		c := clientOf(t, &replier{status: http.StatusOK, body: body})
-		fuzzing.InProportion(t, body, nodesPerByte, nodesAlways, func() { c.learnNodes(context.Background()) })
+		c := newFixedClient(t, &fixedTransport{status: http.StatusOK, body: body})
+		fuzzing.InProportion(t, body, nodeListAllocPerByte, nodeListBaseAlloc, func() { c.discoverNodes(context.Background()) })
 		if len(c.Nodes()) == 0 {
 			t.Errorf("the response %q left the client without nodes, want at least one", body)
 		}

@@ -18,18 +18,18 @@ import (
 )
 
 const (
-	followEvery   = 10 * time.Second
-	followTimeout = 2 * time.Second
-	firstRest     = 100 * time.Millisecond // How long a node is paused after its first failure.
-	longestRest   = 5 * time.Second        // The longest pause after repeated failures.
+	discoveryInterval = 10 * time.Second
+	discoveryTimeout  = 2 * time.Second
+	minNodePause      = 100 * time.Millisecond // How long a node is paused after its first failure.
+	maxNodePause      = 5 * time.Second        // The longest pause after repeated failures.
 )
 
 // node is the address of a node, and its health as the client has observed it.
 type node struct {
-	base     string // The scheme, host and port.
-	failures int    // The number of consecutive failures.
-	rests    time.Time
-	check    *nodeCheck // The latest check, or nil. It is guarded by nodeList.mu.
+	baseURL     string // The scheme, host and port.
+	failures    int    // The number of consecutive failures.
+	pausedUntil time.Time
+	check       *nodeCheck // The latest check, or nil. It is guarded by nodeList.mu.
 }
 
 // nodeList chooses nodes for requests. It is safe for concurrent use.
@@ -51,17 +51,17 @@ func newNodeList(cfg *Config) (*nodeList, error) {
 		if cfg.TLS != nil && !strings.Contains(a, "://") {
 			a = "https://" + a
 		}
-		base, err := baseURL(a)
+		base, err := parseBaseURL(a)
 		if err != nil {
 			return nil, err
 		}
-		l.seeds = append(l.seeds, &node{base: base})
+		l.seeds = append(l.seeds, &node{baseURL: base})
 	}
 	return l, nil
 }
 
 // parseBaseURL converts an address to a base URL. The address is HOST:PORT, or a URL without a path.
-func baseURL(address string) (string, error) {
+func parseBaseURL(address string) (string, error) {
 	if !strings.Contains(address, "://") {
 		address = "http://" + address
 	}
@@ -91,29 +91,29 @@ func (l *nodeList) pick(now time.Time, avoid *node) *node {
 	for _, list := range lists {
 		for i := range list {
 			n := list[(l.next+i)%len(list)]
-			if n != avoid && !now.Before(n.rests) {
+			if n != avoid && !now.Before(n.pausedUntil) {
 				return n
 			}
 		}
 	}
-	if avoid != nil && !now.Before(avoid.rests) {
+	if avoid != nil && !now.Before(avoid.pausedUntil) {
 		return avoid
 	}
 	all := slices.Concat(l.known, l.seeds)
-	return slices.MinFunc(all, func(a, b *node) int { return a.rests.Compare(b.rests) })
+	return slices.MinFunc(all, func(a, b *node) int { return a.pausedUntil.Compare(b.pausedUntil) })
 }
 
 // recordFailure pauses a node. The pause doubles with each consecutive failure.
-func (l *nodeList) failed(n *node, now time.Time) {
+func (l *nodeList) recordFailure(n *node, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	rest := longestRest
+	pause := maxNodePause
 	if n.failures < 6 {
-		rest = min(rest, firstRest<<n.failures)
+		pause = min(pause, minNodePause<<n.failures)
 	}
 	n.failures++
-	if until := now.Add(rest); until.After(n.rests) { // A failure must not shorten a suspension.
-		n.rests = until
+	if until := now.Add(pause); until.After(n.pausedUntil) { // A failure must not shorten a suspension.
+		n.pausedUntil = until
 	}
 }
 
@@ -121,14 +121,14 @@ func (l *nodeList) failed(n *node, now time.Time) {
 func (l *nodeList) suspend(n *node, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n.rests = now.Add(longestRest)
+	n.pausedUntil = now.Add(maxNodePause)
 }
 
 // hasAlternative reports whether there is a node with another address than n.
 func (l *nodeList) hasAlternative(n *node) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	differs := func(other *node) bool { return other.base != n.base }
+	differs := func(other *node) bool { return other.baseURL != n.baseURL }
 	return slices.ContainsFunc(l.known, differs) || slices.ContainsFunc(l.seeds, differs)
 }
 
@@ -138,7 +138,7 @@ func (l *nodeList) alternatives(n *node) []*node {
 	defer l.mu.Unlock()
 	var others []*node
 	for _, other := range slices.Concat(l.known, l.seeds) {
-		if other.base != n.base && !slices.Contains(others, other) {
+		if other.baseURL != n.baseURL && !slices.Contains(others, other) {
 			others = append(others, other)
 		}
 	}
@@ -146,10 +146,10 @@ func (l *nodeList) alternatives(n *node) []*node {
 }
 
 // recordSuccess resets a node's failure count and ends its pause.
-func (l *nodeList) works(n *node) {
+func (l *nodeList) recordSuccess(n *node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n.failures, n.rests = 0, time.Time{}
+	n.failures, n.pausedUntil = 0, time.Time{}
 }
 
 // find returns the node with a base URL, if it is known.
@@ -157,7 +157,7 @@ func (l *nodeList) find(base string) *node {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, n := range slices.Concat(l.known, l.seeds) {
-		if n.base == base {
+		if n.baseURL == base {
 			return n
 		}
 	}
@@ -170,7 +170,7 @@ func (l *nodeList) size() int {
 	return max(len(l.known), len(l.seeds))
 }
 
-func (l *nodeList) bases() []string {
+func (l *nodeList) baseURLs() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	list := l.known
@@ -179,13 +179,13 @@ func (l *nodeList) bases() []string {
 	}
 	bases := make([]string, len(list))
 	for i, n := range list {
-		bases[i] = n.base
+		bases[i] = n.baseURL
 	}
 	return bases
 }
 
 // setDiscovered replaces the lists of known and preferred nodes.
-func (l *nodeList) replace(found, preferred []*node) {
+func (l *nodeList) setDiscovered(found, preferred []*node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.known = found
@@ -194,18 +194,18 @@ func (l *nodeList) replace(found, preferred []*node) {
 
 // runDiscovery refreshes the list of nodes periodically until ctx ends. It refreshes the list sooner after a node
 // could not be reached.
-func (c *Client) follow(ctx context.Context) {
-	defer close(c.followed)
-	tick := time.NewTicker(followEvery)
+func (c *Client) runDiscovery(ctx context.Context) {
+	defer close(c.discoveryDone)
+	tick := time.NewTicker(discoveryInterval)
 	defer tick.Stop()
 	for {
-		c.learnNodes(ctx)
+		c.discoverNodes(ctx)
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-		case <-c.lost:
-			if !pause(ctx, time.Second) { // This delay limits the refreshes while many calls fail.
+		case <-c.nodeFailed:
+			if !sleep(ctx, time.Second) { // This delay limits the refreshes while many calls fail.
 				return
 			}
 		}
@@ -215,23 +215,23 @@ func (c *Client) follow(ctx context.Context) {
 // discoverNodes gets the list of nodes from one node. It adopts a new address only if that address responds with
 // the same cluster ID, because an address may be valid only in the cluster's own network. If no address is usable,
 // the list stays unchanged.
-func (c *Client) learnNodes(ctx context.Context) {
+func (c *Client) discoverNodes(ctx context.Context) {
 	from := c.nodes.pick(time.Now(), nil)
-	list, err := c.askNodes(ctx, from)
+	list, err := c.fetchNodeList(ctx, from)
 	if err != nil {
-		c.nodes.failed(from, time.Now()) // The next refresh asks another node.
+		c.nodes.recordFailure(from, time.Now()) // The next refresh asks another node.
 		return
 	}
 	var found, preferred []*node
 	for _, n := range list.Nodes {
-		base, err := reachable(from.base, n)
+		base, err := discoveredBaseURL(from.baseURL, n)
 		if err != nil {
 			continue
 		}
 		member := c.nodes.find(base)
 		if member == nil {
-			member = &node{base: base}
-			if its, err := c.askNodes(ctx, member); err != nil || its.ClusterID != list.ClusterID {
+			member = &node{baseURL: base}
+			if memberList, err := c.fetchNodeList(ctx, member); err != nil || memberList.ClusterID != list.ClusterID {
 				continue
 			}
 		}
@@ -241,43 +241,43 @@ func (c *Client) learnNodes(ctx context.Context) {
 		}
 	}
 	if len(found) > 0 {
-		c.nodes.replace(found, preferred)
+		c.nodes.setDiscovered(found, preferred)
 	}
 }
 
-var errElsewhere = errors.New("node address is not reachable from this client")
+var errUnusableAddress = errors.New("node address is not reachable from this client")
 
 // discoveredBaseURL returns the base URL of a node that the node at reporterURL has listed. It returns an error if
 // the node is not alive, or if this client cannot use its address.
-func reachable(teller string, n api.NodeAddress) (string, error) {
-	from, err := url.Parse(teller)
+func discoveredBaseURL(reporterURL string, n api.NodeAddress) (string, error) {
+	from, err := url.Parse(reporterURL)
 	if err != nil || !n.Alive {
-		return "", errElsewhere
+		return "", errUnusableAddress
 	}
 	host, _, err := net.SplitHostPort(n.HTTP)
 	ip := net.ParseIP(host)
-	own := net.ParseIP(from.Hostname())
-	local := from.Hostname() == "localhost" || own != nil && own.IsLoopback()
+	reporterIP := net.ParseIP(from.Hostname())
+	local := from.Hostname() == "localhost" || reporterIP != nil && reporterIP.IsLoopback()
 	if err != nil || ip != nil && (ip.IsUnspecified() || ip.IsLoopback() && !local) {
-		return "", errElsewhere
+		return "", errUnusableAddress
 	}
-	return baseURL(from.Scheme + "://" + n.HTTP)
+	return parseBaseURL(from.Scheme + "://" + n.HTTP)
 }
 
 // fetchNodeList requests the list of all nodes from one node.
-func (c *Client) askNodes(ctx context.Context, n *node) (list api.NodeList, err error) {
-	ctx, cancel := context.WithTimeout(ctx, followTimeout)
+func (c *Client) fetchNodeList(ctx context.Context, n *node) (list api.NodeList, err error) {
+	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
 	// This uses roundTrip instead of send, so that an unreachable address does not trigger another discovery.
-	a := c.exchange(ctx, n, &request{method: http.MethodGet, path: "/v1/nodes", timeout: followTimeout})
+	a := c.roundTrip(ctx, n, &request{method: http.MethodGet, path: "/v1/nodes", timeout: discoveryTimeout})
 	if a.status != http.StatusOK {
-		return list, errElsewhere
+		return list, errUnusableAddress
 	}
 	return list, json.Unmarshal(a.body, &list)
 }
 
 // sleep waits for d. It returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
+func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

@@ -10,7 +10,7 @@ import (
 	"stockade/router/api"
 )
 
-func listOf(cluster string, hosts ...string) api.NodeList {
+func newNodeListResponse(cluster string, hosts ...string) api.NodeList {
 	l := api.NodeList{ClusterID: cluster}
 	for _, h := range hosts {
 		l.Nodes = append(l.Nodes, api.NodeAddress{ID: h, HTTP: h, Alive: true})
@@ -21,17 +21,17 @@ func listOf(cluster string, hosts ...string) api.NodeList {
 // TestClientFollowsNodes checks that the client discovers all nodes through one, uses only those that respond with
 // the same cluster ID, and notices changes.
 func TestClientFollowsNodes(t *testing.T) {
-	f := &fakeNodes{reply: reserved, lists: map[string]api.NodeList{
-		"n1:1": listOf("c", "n1:1", "n2:1", "n3:1", "other:1", "0.0.0.0:1", "127.0.0.1:1"),
-		"n2:1": listOf("c"), "other:1": listOf("d"), "0.0.0.0:1": listOf("c"), "127.0.0.1:1": listOf("c"),
+	f := &fakeNodes{reply: replyReserved, nodeLists: map[string]api.NodeList{
+		"n1:1": newNodeListResponse("c", "n1:1", "n2:1", "n3:1", "other:1", "0.0.0.0:1", "127.0.0.1:1"),
+		"n2:1": newNodeListResponse("c"), "other:1": newNodeListResponse("d"), "0.0.0.0:1": newNodeListResponse("c"), "127.0.0.1:1": newNodeListResponse("c"),
 	}}
-	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
 		synctest.Wait()
 		if got := c.Nodes(); !slices.Equal(got, []string{"http://n1:1", "http://n2:1"}) {
 			t.Errorf("the client discovered %v, want n1 and n2", got)
 		}
 		for range 4 {
-			if _, err := c.Reserve(t.Context(), "", one); err != nil {
+			if _, err := c.Reserve(t.Context(), "", reserveOneUnit); err != nil {
 				t.Error(err)
 			}
 		}
@@ -43,10 +43,10 @@ func TestClientFollowsNodes(t *testing.T) {
 			t.Errorf("requests went to %v, want two each to n1 and n2", hosts)
 		}
 		f.mu.Lock()
-		f.lists["n3:1"], f.lists["n1:1"] = listOf("c"), listOf("c", "n2:1", "n3:1")
-		f.lists["n2:1"] = f.lists["n1:1"]
+		f.nodeLists["n3:1"], f.nodeLists["n1:1"] = newNodeListResponse("c"), newNodeListResponse("c", "n2:1", "n3:1")
+		f.nodeLists["n2:1"] = f.nodeLists["n1:1"]
 		f.mu.Unlock()
-		time.Sleep(followEvery + time.Second)
+		time.Sleep(discoveryInterval + time.Second)
 		if got := c.Nodes(); !slices.Equal(got, []string{"http://n2:1", "http://n3:1"}) {
 			t.Errorf("after the change, the client discovered %v, want n2 and n3", got)
 		}
@@ -55,18 +55,18 @@ func TestClientFollowsNodes(t *testing.T) {
 
 // TestDeadNodeCausesNoDelay checks that a call to a dead node is retried immediately on another node, and that
 // later calls avoid the dead node.
-func TestDeadNodeCostsNothing(t *testing.T) {
+func TestDeadNodeCausesNoDelay(t *testing.T) {
 	f := &fakeNodes{}
 	f.reply = func(q *fakeRequest) fakeReply {
 		if q.host == "n1:1" {
-			return fakeReply{err: refusedDial()}
+			return fakeReply{err: connectionRefusedError()}
 		}
-		return reserved(q)
+		return replyReserved(q)
 	}
-	inBubble(t, Config{Nodes: []string{"n1:1", "n2:1"}}, f, func(t *testing.T, c *Client) {
+	runInVirtualTime(t, Config{Nodes: []string{"n1:1", "n2:1"}}, f, func(t *testing.T, c *Client) {
 		began := time.Now()
 		for range 10 {
-			if _, err := c.Reserve(t.Context(), "", one); err != nil {
+			if _, err := c.Reserve(t.Context(), "", reserveOneUnit); err != nil {
 				t.Error(err)
 			}
 		}
@@ -83,9 +83,9 @@ func TestDeadNodeCostsNothing(t *testing.T) {
 }
 
 // TestCanceledCallIsNotANodeFailure checks that a call that the caller gives up on does not count against the node.
-func TestWhoLeavesBlamesNobody(t *testing.T) {
-	f := &fakeNodes{takes: time.Second, reply: func(*fakeRequest) fakeReply { return fakeReply{status: 200, body: api.Availability{}} }}
-	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
+func TestCanceledCallIsNotANodeFailure(t *testing.T) {
+	f := &fakeNodes{latency: time.Second, reply: func(*fakeRequest) fakeReply { return fakeReply{status: 200, body: api.Availability{}} }}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		if _, err := c.Availability(ctx, "demo"); err == nil {
@@ -99,79 +99,79 @@ func TestWhoLeavesBlamesNobody(t *testing.T) {
 
 // TestUnreachableAddressIsTriedOncePerDiscovery checks that an unreachable address does not trigger additional
 // discoveries.
-func TestAddressOfNoUse(t *testing.T) {
-	f := &fakeNodes{reply: reserved, lists: map[string]api.NodeList{"n1:1": listOf("c", "n1:1", "far:1")}}
-	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
-		time.Sleep(10*followEvery + time.Second)
+func TestUnreachableAddressIsTriedOncePerDiscovery(t *testing.T) {
+	f := &fakeNodes{reply: replyReserved, nodeLists: map[string]api.NodeList{"n1:1": newNodeListResponse("c", "n1:1", "far:1")}}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		time.Sleep(10*discoveryInterval + time.Second)
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		if f.asked["far:1"] != 11 {
-			t.Errorf("the unreachable address was tried %d times, want 11", f.asked["far:1"])
+		if f.nodeListRequests["far:1"] != 11 {
+			t.Errorf("the unreachable address was tried %d times, want 11", f.nodeListRequests["far:1"])
 		}
 	})
 }
 
 // TestFailingNodesArePaused checks that the pause of a failing node grows. If all nodes are paused, pick must
 // return the node whose pause ends first.
-func TestNodesRest(t *testing.T) {
+func TestFailingNodesArePaused(t *testing.T) {
 	l, err := newNodeList(&Config{Nodes: []string{"a:1", "b:1"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	a, b := l.seeds[0], l.seeds[1]
 	now := time.Now()
-	l.failed(a, now)
+	l.recordFailure(a, now)
 	if n := l.pick(now, nil); n != b {
 		t.Error("pick returned the paused node, want the other node")
 	}
 	if n := l.pick(now, b); n != b {
 		t.Error("pick returned the paused node, want the node to avoid")
 	}
-	l.failed(a, now)
-	l.failed(b, now)
+	l.recordFailure(a, now)
+	l.recordFailure(b, now)
 	if n := l.pick(now, nil); n != b {
 		t.Error("pick returned the node with the longer pause, want the one whose pause ends first")
 	}
 	for range 20 {
-		l.failed(a, now)
+		l.recordFailure(a, now)
 	}
-	if a.rests.Sub(now) != longestRest {
-		t.Errorf("after many failures the node is paused for %v, want %v", a.rests.Sub(now), longestRest)
+	if a.pausedUntil.Sub(now) != maxNodePause {
+		t.Errorf("after many failures the node is paused for %v, want %v", a.pausedUntil.Sub(now), maxNodePause)
 	}
-	l.works(a)
+	l.recordSuccess(a)
 	if n := l.pick(now, b); n != a {
 		t.Error("pick skipped a node that has responded, want its pause to end")
 	}
 }
 
 // TestRetryBudget checks that first attempts earn retries, and that retries beyond the budget must wait.
-func TestBudget(t *testing.T) {
+func TestRetryBudget(t *testing.T) {
 	now := time.Now()
-	b := newBudget(now)
+	b := newRetryBudget(now)
 	far := now.Add(2 * time.Hour)
-	for range budgetMost {
-		if wait, ok := b.take(now, far); wait != 0 || !ok {
+	for range maxSavedRetries {
+		if wait, ok := b.reserveRetry(now, far); wait != 0 || !ok {
 			t.Fatalf("a retry within the budget waits for %v, want 0", wait)
 		}
 	}
-	if wait, ok := b.take(now, far); wait != time.Second/budgetRate || !ok {
+	if wait, ok := b.reserveRetry(now, far); wait != time.Second/freeRetriesPerSecond || !ok {
 		t.Errorf("the first retry beyond the budget waits for %v, want 100ms", wait)
 	}
 	for range 4 {
-		b.earn()
+		b.recordFirstAttempt()
 	}
-	if wait, ok := b.take(now, far); wait != 0 || !ok {
+	if wait, ok := b.reserveRetry(now, far); wait != 0 || !ok {
 		t.Errorf("an earned retry waits for %v, want 0", wait)
 	}
 	for range 10_000 { // calls that give up during an outage
-		if _, ok := b.take(now, now); ok {
+		if _, ok := b.reserveRetry(now, now); ok {
 			t.Fatal("the budget allowed a retry after its deadline, want it to be denied")
 		}
 	}
-	if wait, ok := b.take(now, far); wait != time.Second/budgetRate || !ok {
+	if wait, ok := b.reserveRetry(now, far); wait != time.Second/freeRetriesPerSecond || !ok {
 		t.Errorf("after an outage a retry waits for %v, want 100ms", wait)
 	}
-	if wait, _ := b.take(now.Add(time.Hour), far); wait != 0 || b.tokens != budgetMost-1 {
+	if wait, _ := b.reserveRetry(now.Add(time.Hour), far); wait != 0 || b.tokens != maxSavedRetries-1 {
 		t.Errorf("after an hour a retry waits for %v and leaves %v tokens, want no wait and a refilled budget", wait, b.tokens)
 	}
 }

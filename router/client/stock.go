@@ -43,8 +43,8 @@ func (s *Stock) Create(ctx context.Context, key, sku string, r api.PutSKURequest
 	if err != nil {
 		return nil, err
 	}
-	q.method, q.create = http.MethodPut, true
-	return alone[api.SKUVersion](ctx, s.c, "create", q)
+	q.method, q.createOnly = http.MethodPut, true
+	return writeUnbatched[api.SKUVersion](ctx, s.c, "create", q)
 }
 
 // Change updates the policy of a SKU. The keys of settings are JSON field names, such as "max_per_buyer". A
@@ -55,18 +55,18 @@ func (s *Stock) Change(ctx context.Context, sku string, settings map[string]any)
 		return nil, err
 	}
 	q.method = http.MethodPatch
-	return alone[api.SKUVersion](ctx, s.c, "change", q)
+	return writeUnbatched[api.SKUVersion](ctx, s.c, "change", q)
 }
 
 // Restock adds received units to a SKU.
 func (s *Stock) Restock(ctx context.Context, key, sku string, r api.RestockRequest) (*api.SKUVersion, error) {
-	return s.do(ctx, "restock", key, sku, &r)
+	return s.postSKUOperation(ctx, "restock", key, sku, &r)
 }
 
 // Adjust corrects the stock of a SKU by a positive or negative amount, for example for units that were found
 // or lost.
 func (s *Stock) Adjust(ctx context.Context, key, sku string, r api.AdjustRequest) (*api.SKUVersion, error) {
-	return s.do(ctx, "adjust", key, sku, &r)
+	return s.postSKUOperation(ctx, "adjust", key, sku, &r)
 }
 
 // Count records an inventory count. It returns an error without sending a request if both r.CountedAt and
@@ -77,7 +77,7 @@ func (s *Stock) Count(ctx context.Context, key, sku string, r api.CountRequest) 
 	if r.CountedAt == 0 && r.Booked == 0 {
 		return nil, errors.New("count: the time of the count is missing: set CountedAt, or call CountByBooked if Booked is 0")
 	}
-	return s.do(ctx, "count", key, sku, &r)
+	return s.postSKUOperation(ctx, "count", key, sku, &r)
 }
 
 // CountByBooked is like [Stock.Count], but always takes r.Booked as the SKU's Booked value at the time of the count,
@@ -86,30 +86,30 @@ func (s *Stock) CountByBooked(ctx context.Context, key, sku string, r api.CountR
 	if r.CountedAt != 0 {
 		return nil, errors.New("count: CountByBooked does not accept CountedAt: call Count instead")
 	}
-	return s.do(ctx, "count", key, sku, &r)
+	return s.postSKUOperation(ctx, "count", key, sku, &r)
 }
 
 // Move moves units from a SKU to r.ToSKU. If r.BackAt is set, unsold units return at that time.
 func (s *Stock) Move(ctx context.Context, key, sku string, r api.MoveRequest) (*api.SKUVersion, error) {
-	return s.do(ctx, "move", key, sku, &r)
+	return s.postSKUOperation(ctx, "move", key, sku, &r)
 }
 
 // Pause pauses the sale of a SKU. Open reservations can still be confirmed.
 func (s *Stock) Pause(ctx context.Context, key, sku string) (*api.SKUVersion, error) {
-	return s.do(ctx, "pause", key, sku, nil)
+	return s.postSKUOperation(ctx, "pause", key, sku, nil)
 }
 
 // Resume resumes the sale of a paused SKU.
 func (s *Stock) Resume(ctx context.Context, key, sku string) (*api.SKUVersion, error) {
-	return s.do(ctx, "resume", key, sku, nil)
+	return s.postSKUOperation(ctx, "resume", key, sku, nil)
 }
 
-func (s *Stock) do(ctx context.Context, op, key, sku string, document any) (*api.SKUVersion, error) {
+func (s *Stock) postSKUOperation(ctx context.Context, op, key, sku string, document any) (*api.SKUVersion, error) {
 	q, err := newPost(skuPath(sku)+"/"+op, cmp.Or(key, NewKey()), document)
 	if err != nil {
 		return nil, err
 	}
-	return alone[api.SKUVersion](ctx, s.c, op, q)
+	return writeUnbatched[api.SKUVersion](ctx, s.c, op, q)
 }
 
 func skuPath(sku string) string { return "/v1/skus/" + api.SKUSegment(sku) }

@@ -12,7 +12,7 @@ func TestCountWithBookedZero(t *testing.T) {
 	f := &fakeNodes{reply: func(*fakeRequest) fakeReply {
 		return fakeReply{status: http.StatusOK, body: api.SKUVersion{SKU: "demo", Version: 1}}
 	}}
-	inBubble(t, Config{}, f, func(t *testing.T, c *Client) {
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
 		stock := &Stock{c}
 		if _, err := stock.Count(t.Context(), "", "demo", api.CountRequest{Counted: 3}); err == nil {
 			t.Error("Count without a time succeeded, want an error")

@@ -19,11 +19,11 @@ import (
 )
 
 // maxWebhookClockSkew is how far the timestamp of a webhook may differ from the local clock, in either direction.
-const webhookAge = 5 * time.Minute
+const maxWebhookClockSkew = 5 * time.Minute
 
 // minWebhookSecretBytes is the minimum length of a decoded secret. Anyone could forge a signature with an empty
 // secret.
-const leastSecret = 24
+const minWebhookSecretBytes = 24
 
 // ErrWebhookSecret means that a webhook secret is empty or malformed. Check your application's configuration.
 var ErrWebhookSecret = errors.New("invalid webhook secret: expected whsec_ followed by at least 24 base64-encoded bytes")
@@ -42,31 +42,31 @@ var ErrWebhook = errors.New("webhook verification failed")
 // An event can be delivered more than once. Use its ID to detect duplicates.
 func WebhookEvent(secret string, header http.Header, body []byte) (e api.Event, err error) {
 	id := header.Get("Webhook-Id")
-	at := header.Get("Webhook-Timestamp")
+	timestamp := header.Get("Webhook-Timestamp")
 	signatures := header.Get("Webhook-Signature")
-	right, err := signature(secret, id, at, body)
-	seconds, unread := strconv.ParseInt(at, 10, 64)
+	expected, err := webhookSignature(secret, id, timestamp, body)
+	seconds, timestampErr := strconv.ParseInt(timestamp, 10, 64)
 	switch {
 	case err != nil:
 		return e, err
-	case id == "" || unread != nil || signatures == "":
-		return e, forged("invalid webhook: the webhook-id, webhook-timestamp or webhook-signature header is missing")
-	case !slices.ContainsFunc(strings.Fields(signatures), func(s string) bool { return hmac.Equal([]byte(s), []byte(right)) }):
-		return e, forged("invalid webhook signature: check the secret, and pass the raw request body")
-	case time.Since(time.Unix(seconds, 0)).Abs() > webhookAge:
-		return e, forged("invalid webhook timestamp: it differs from the local clock by more than five minutes")
+	case id == "" || timestampErr != nil || signatures == "":
+		return e, webhookError("invalid webhook: the webhook-id, webhook-timestamp or webhook-signature header is missing")
+	case !slices.ContainsFunc(strings.Fields(signatures), func(s string) bool { return hmac.Equal([]byte(s), []byte(expected)) }):
+		return e, webhookError("invalid webhook signature: check the secret, and pass the raw request body")
+	case time.Since(time.Unix(seconds, 0)).Abs() > maxWebhookClockSkew:
+		return e, webhookError("invalid webhook timestamp: it differs from the local clock by more than five minutes")
 	}
 	return e, json.Unmarshal(body, &e)
 }
 
 // webhookError describes why a webhook failed verification. It matches ErrWebhook.
-type forged string
+type webhookError string
 
 // Error implements error.
-func (f forged) Error() string { return string(f) }
+func (f webhookError) Error() string { return string(f) }
 
 // Unwrap returns ErrWebhook.
-func (forged) Unwrap() error { return ErrWebhook }
+func (webhookError) Unwrap() error { return ErrWebhook }
 
 // NewWebhookSecret generates a random webhook secret, for use with "stockade events --secrets" and
 // [WebhookEvent].
@@ -79,17 +79,17 @@ func NewWebhookSecret() string {
 // SignWebhook returns the headers of a webhook request with the given body, signed at the current time. Use
 // it to test your webhook handler.
 func SignWebhook(secret string, body []byte) (http.Header, error) {
-	id, at := NewKey(), strconv.FormatInt(time.Now().Unix(), 10)
-	signed, err := signature(secret, id, at, body)
-	return http.Header{"Webhook-Id": {id}, "Webhook-Timestamp": {at}, "Webhook-Signature": {signed}}, err
+	id, timestamp := NewKey(), strconv.FormatInt(time.Now().Unix(), 10)
+	signed, err := webhookSignature(secret, id, timestamp, body)
+	return http.Header{"Webhook-Id": {id}, "Webhook-Timestamp": {timestamp}, "Webhook-Signature": {signed}}, err
 }
 
-func signature(secret, id, at string, body []byte) (string, error) {
+func webhookSignature(secret, id, timestamp string, body []byte) (string, error) {
 	key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(strings.TrimSpace(secret), "whsec_"))
-	if err != nil || len(key) < leastSecret {
+	if err != nil || len(key) < minWebhookSecretBytes {
 		return "", ErrWebhookSecret
 	}
 	mac := hmac.New(sha256.New, key)
-	fmt.Fprintf(mac, "%s.%s.%s", id, at, body)
+	fmt.Fprintf(mac, "%s.%s.%s", id, timestamp, body)
 	return "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil)), nil
 }

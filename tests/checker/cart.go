@@ -6,35 +6,35 @@ import "time"
 // reservation, or a negative number to remove units.
 
 // afterChange returns the possible states after the response to a cart change. A retry gets the original response.
-func (r reservation) afterChange(c *Call, slack time.Duration) (may []reservation) {
-	for _, g := range r.ops {
-		if g.op != c.Op {
+func (r reservationState) afterChange(c *Call, maxClockAhead time.Duration) (states []reservationState) {
+	for _, stored := range r.storedResults {
+		if stored.operationKey != c.Op {
 			continue
 		}
-		if c.Outcome != Held || !r.named(c) || c.Has != 0 && c.Has != g.has {
+		if c.Outcome != Held || !r.matchID(c) || c.Has != 0 && c.Has != stored.unitsAfter {
 			return nil
 		}
-		return []reservation{r}
+		return []reservationState{r}
 	}
 	switch {
 	case c.Outcome == Held:
-		for _, n := range r.done(c, nil) {
-			if n.shows(c, slack) {
-				may = append(may, n)
+		for _, n := range r.applyCall(c, nil) {
+			if n.matchResponse(c, maxClockAhead) {
+				states = append(states, n)
 			}
 		}
-	case c.Outcome == Short && r.status == Held && c.Units > 0, c.Outcome != Short && r.shows(c, slack):
-		may = append(may, r)
+	case c.Outcome == Short && r.status == Held && c.Units > 0, c.Outcome != Short && r.matchResponse(c, maxClockAhead):
+		states = append(states, r)
 	}
-	return may
+	return states
 }
 
 // earliestDecisionTime returns the earliest time at which a rejection may have been decided. Stockade stores the
 // rejection of a change, so it may be the result of an earlier attempt whose response was lost.
-func firstAttempt(refused *Call, calls []Call) time.Duration {
-	first := refused.Begin
+func earliestDecisionTime(rejected *Call, calls []Call) time.Duration {
+	first := rejected.Begin
 	for i := range calls {
-		if c := &calls[i]; refused.Kind == Change && c.Kind == Change && c.Op == refused.Op && c.open() {
+		if c := &calls[i]; rejected.Kind == Change && c.Kind == Change && c.Op == rejected.Op && c.hasUnknownOutcome() {
 			first = min(first, c.Begin)
 		}
 	}
@@ -43,20 +43,20 @@ func firstAttempt(refused *Call, calls []Call) time.Duration {
 
 // splitByCartChanges splits a hold into one hold for the units that stay throughout, and one for the units that
 // each cart change added or removed. At any time, the parts add up to the units in the cart.
-func (h hold) parts(calls []Call) []hold {
-	all := []hold{h}
-	for _, c := range changesOf(calls, Change) {
+func (h unitHold) splitByCartChanges(calls []Call) []unitHold {
+	all := []unitHold{h}
+	for _, c := range possibleChanges(calls, Change) {
 		part := h
 		part.returns = nil
 		if c.units > 0 {
 			part.units = c.units
-			part.begun = max(h.begun, c.begun)
-			part.held = max(h.held, c.done)
+			part.earliestStart = max(h.earliestStart, c.earliest)
+			part.latestStart = max(h.latestStart, c.latest)
 		} else {
 			all[0].units += c.units
 			part.units = -c.units
-			part.ending = min(h.ending, c.begun)
-			part.over = min(h.over, c.done)
+			part.earliestEnd = min(h.earliestEnd, c.earliest)
+			part.latestEnd = min(h.latestEnd, c.latest)
 		}
 		all = append(all, part)
 	}

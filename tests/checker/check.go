@@ -54,13 +54,13 @@ func (v Violation) String() string {
 	b.WriteString(v.What)
 	for _, c := range v.Calls {
 		fmt.Fprintf(&b, "\n  %9.3f to %9.3f s  client %d at %s: %s %s, %d of %s%s: %s %s",
-			c.Begin.Seconds(), c.End.Seconds(), c.Client, c.Server, c.Kind, c.Key, c.Units, c.SKU, c.details(), c.Outcome, c.ID)
+			c.Begin.Seconds(), c.End.Seconds(), c.Client, c.Server, c.Kind, c.Key, c.Units, c.SKU, c.formatOptionalFields(), c.Outcome, c.ID)
 	}
 	return b.String()
 }
 
 // formatOptionalFields formats those optional fields of a call that are set.
-func (c *Call) details() (text string) {
+func (c *Call) formatOptionalFields() (text string) {
 	if c.Op != "" {
 		text += " by " + c.Op
 	}
@@ -106,23 +106,23 @@ func (r Report) String() string {
 func Check(calls []Call, rules Rules, final *Final) Report {
 	c := &checker{
 		rules: rules, report: Report{Calls: len(calls), Done: map[Kind]int{}},
-		holds: map[string][]hold{}, refusals: map[string][]refusal{}, late: map[string]int{},
+		holds: map[string][]unitHold{}, rejections: map[string][]stockRejection{}, delayedReserveUnits: map[string]int{},
 	}
 	for i := range calls {
 		c.end = max(c.end, calls[i].End+1)
-		c.call(&calls[i])
+		c.checkCall(&calls[i])
 	}
-	calls, c.changes = stockChanges(calls)
-	keys, of := byKey(calls)
+	calls, c.changes = splitStockChanges(calls)
+	keys, callsByKey := groupByKey(calls)
 	c.report.Keys = len(keys)
-	c.ids(calls)
+	c.checkUniqueIDs(calls)
 	for _, key := range keys {
-		c.key(key, of[key], final)
+		c.checkKey(key, callsByKey[key], final)
 	}
 	for _, sku := range slices.Sorted(maps.Keys(rules.Stock)) {
-		c.sku(sku)
+		c.checkSKU(sku)
 		if final != nil {
-			c.final(sku, final)
+			c.checkFinalState(sku, final)
 		}
 	}
 	return c.report
@@ -130,45 +130,45 @@ func Check(calls []Call, rules Rules, final *Final) Report {
 
 // checker holds the state of one call of Check.
 type checker struct {
-	rules    Rules
-	end      time.Duration // A time after the end of all calls.
-	report   Report
-	holds    map[string][]hold // by SKU
-	changes  map[string][]change
-	refusals map[string][]refusal
+	rules      Rules
+	end        time.Duration // A time after the end of all calls.
+	report     Report
+	holds      map[string][]unitHold // by SKU
+	changes    map[string][]unitChange
+	rejections map[string][]stockRejection
 	// Units by SKU that an attempt may have reserved by arriving after its retry was rejected.
-	late map[string]int
+	delayedReserveUnits map[string]int
 }
 
-func (c *checker) found(calls []Call, format string, args ...any) {
+func (c *checker) addViolation(calls []Call, format string, args ...any) {
 	c.report.Violations = append(c.report.Violations, Violation{fmt.Sprintf(format, args...), calls})
 }
 
 // checkCall counts a call in the report, and checks the rules that need no other calls.
-func (c *checker) call(call *Call) {
-	if call.open() {
+func (c *checker) checkCall(call *Call) {
+	if call.hasUnknownOutcome() {
 		c.report.Open++
 	}
-	if slices.Contains(successes[call.Kind], call.Outcome) || call.Outcome == Done {
+	if slices.Contains(successOutcomes[call.Kind], call.Outcome) || call.Outcome == Done {
 		c.report.Done[call.Kind]++
 	}
-	if call.odd() {
-		c.found([]Call{*call}, "%s of key %s was answered %q, which is no answer: %s", call.Kind, call.Key, call.Outcome, call.Note)
+	if call.hasInvalidResponse() {
+		c.addViolation([]Call{*call}, "%s of key %s was answered %q, which is no answer: %s", call.Kind, call.Key, call.Outcome, call.Note)
 	}
 	if call.Kind == Extend && call.Outcome == Held && call.Expires != 0 && call.Expires+c.rules.Late < call.Begin+call.TTL {
-		c.found([]Call{*call}, "key %s was extended for less than was asked for", call.Key)
+		c.addViolation([]Call{*call}, "key %s was extended for less than was asked for", call.Key)
 	}
 }
 
 // checkUniqueIDs reports a violation if two idempotency keys got the same reservation.
-func (c *checker) ids(calls []Call) {
+func (c *checker) checkUniqueIDs(calls []Call) {
 	first := map[string]Call{}
 	for _, call := range calls {
 		if call.Kind != Reserve || call.ID == "" {
 			continue
 		}
 		if other, known := first[call.ID]; known && other.Key != call.Key {
-			c.found([]Call{other, call}, "two keys have reservation %s", call.ID)
+			c.addViolation([]Call{other, call}, "two keys have reservation %s", call.ID)
 		} else if !known {
 			first[call.ID] = call
 		}
@@ -177,23 +177,23 @@ func (c *checker) ids(calls []Call) {
 
 // checkKey checks that the calls of one key are linearizable. It records the key's holds and rejections for
 // checkSKU.
-func (c *checker) key(key string, calls []Call, final *Final) {
+func (c *checker) checkKey(key string, calls []Call, final *Final) {
 	all := calls
 	if final != nil {
 		all = append(slices.Clone(calls), finalReads(calls, final, max(c.end, final.At))...)
 	}
-	if !porcupine.CheckOperations(keyModel(&c.rules), operations(all)) {
-		c.found(all, "no reservation could have given these answers to key %s", key)
+	if !porcupine.CheckOperations(keyModel(&c.rules), toOperations(all)) {
+		c.addViolation(all, "no reservation could have given these answers to key %s", key)
 	}
-	if h, made := holdOf(key, all, c.rules.Slack, c.end); made {
-		c.holds[h.sku] = append(c.holds[h.sku], h.parts(calls)...)
-	} else if slices.ContainsFunc(calls, func(call Call) bool { return call.Kind == Reserve && call.open() }) {
-		c.late[h.sku] += h.units
+	if h, mayExist := holdFromCalls(key, all, c.rules.Slack, c.end); mayExist {
+		c.holds[h.sku] = append(c.holds[h.sku], h.splitByCartChanges(calls)...)
+	} else if slices.ContainsFunc(calls, func(call Call) bool { return call.Kind == Reserve && call.hasUnknownOutcome() }) {
+		c.delayedReserveUnits[h.sku] += h.units
 	}
 	for _, call := range calls {
 		if call.Outcome == Short {
 			c.report.Refusals++
-			c.refusals[call.SKU] = append(c.refusals[call.SKU], refusal{call, firstAttempt(&call, calls) - c.rules.Stale})
+			c.rejections[call.SKU] = append(c.rejections[call.SKU], stockRejection{call, earliestDecisionTime(&call, calls) - c.rules.Stale})
 		}
 	}
 }
@@ -214,40 +214,40 @@ func finalReads(calls []Call, final *Final, end time.Duration) (reads []Call) {
 }
 
 // checkSKU checks that a SKU was never oversold, and that each rejection for insufficient stock was justified.
-func (c *checker) sku(sku string) {
+func (c *checker) checkSKU(sku string) {
 	stock := c.rules.Stock[sku]
 	holds := c.holds[sku]
 	changes := c.changes[sku]
-	for _, l := range certain(holds, changes) {
+	for _, l := range minTakenLevels(holds, changes) {
 		if l.units > stock {
-			_, most := stockAt(stock, changes, l.at)
-			c.found(nil, "%d units of %s are held at %v, and there are %d", l.units-stock+most, sku, l.at, most)
+			_, upper := stockBoundsAt(stock, changes, l.at)
+			c.addViolation(nil, "%d units of %s are held at %v, and there are %d", l.units-stock+upper, sku, l.at, upper)
 			break
 		}
 	}
-	taken := possible(holds, changes)
-	for _, r := range c.refusals[sku] {
-		if left := stock - most(taken, r.from, r.call.End); left >= r.call.Units {
-			c.found([]Call{r.call}, "%d units of %s were refused, and at least %d were left all the time", r.call.Units, sku, left)
+	taken := maxTakenLevels(holds, changes)
+	for _, r := range c.rejections[sku] {
+		if available := stock - peakLevel(taken, r.periodStart, r.call.End); available >= r.call.Units {
+			c.addViolation([]Call{r.call}, "%d units of %s were refused, and at least %d were left all the time", r.call.Units, sku, available)
 		}
 	}
-	c.order(sku, holds, c.refusals[sku])
+	c.linearizeSKU(sku, holds, c.rejections[sku])
 }
 
 // maxLinearizedOperations limits the operations of a SKU for which a linearization is searched. The memory for the
 // search grows with the square of their number.
-const maxOrdered = 5000
+const maxLinearizedOperations = 5000
 
 // linearizeSKU searches for a linearization of all operations on a SKU's units, and adds the result to the report.
-func (c *checker) order(sku string, holds []hold, refusals []refusal) {
+func (c *checker) linearizeSKU(sku string, holds []unitHold, rejections []stockRejection) {
 	if c.rules.Patience == 0 {
 		return
 	}
-	all, ok := skuOperations(holds, c.changes[sku], refusals)
+	all, ok := skuOperations(holds, c.changes[sku], rejections)
 	if !ok {
 		return
 	}
-	if len(all) > maxOrdered {
+	if len(all) > maxLinearizedOperations {
 		c.report.Undecided = append(c.report.Undecided, sku)
 		return
 	}
@@ -257,42 +257,42 @@ func (c *checker) order(sku string, holds []hold, refusals []refusal) {
 	case porcupine.Unknown:
 		c.report.Undecided = append(c.report.Undecided, sku)
 	case porcupine.Illegal:
-		c.found(nil, "there is no order of %d reservations and %d refusals of %s", len(holds), len(refusals), sku)
+		c.addViolation(nil, "there is no order of %d reservations and %d refusals of %s", len(holds), len(rejections), sku)
 	}
 }
 
 // checkFinalState checks that the final stock levels of a SKU are within the bounds that the responses imply.
-func (c *checker) final(sku string, final *Final) {
-	least, most := 0, c.late[sku]
-	leastAway, mostAway := 0, 0
+func (c *checker) checkFinalState(sku string, final *Final) {
+	lower, upper := 0, c.delayedReserveUnits[sku]
+	minShipped, maxShipped := 0, 0
 	for _, h := range c.holds[sku] {
-		if h.over < forever {
+		if h.latestEnd < forever {
 			continue
 		}
-		certainly, perhaps := stockAt(0, h.returns, forever-1)
-		leastLeft, mostLeft := 0, h.units-certainly
-		if h.held < forever && h.ending == forever {
-			leastLeft = h.units - perhaps
+		minReturned, maxReturned := stockBoundsAt(0, h.returns, forever-1)
+		minUnreturned, maxUnreturned := 0, h.units-minReturned
+		if h.latestStart < forever && h.earliestEnd == forever {
+			minUnreturned = h.units - maxReturned
 		}
-		if h.shipped.done < forever {
-			leastAway += leastLeft
+		if h.shipment.latest < forever {
+			minShipped += minUnreturned
 		} else {
-			most += mostLeft
+			upper += maxUnreturned
 		}
-		if h.shipped.begun < forever {
-			mostAway += mostLeft
+		if h.shipment.earliest < forever {
+			maxShipped += maxUnreturned
 		} else {
-			least += leastLeft
+			lower += minUnreturned
 		}
 	}
-	if taken := final.Taken[sku]; taken < least || taken > most {
-		c.found(nil, "in the end %d units of %s are held or sold; clients were told %d to %d", taken, sku, least, most)
+	if taken := final.Taken[sku]; taken < lower || taken > upper {
+		c.addViolation(nil, "in the end %d units of %s are held or sold; clients were told %d to %d", taken, sku, lower, upper)
 	}
 	onHand, known := final.OnHand[sku]
-	least, most = stockAt(c.rules.Stock[sku], c.changes[sku], forever-1)
-	least, most = least-mostAway, most-leastAway
-	if known && (onHand < least || onHand > most) {
-		c.found(nil, "in the end there are %d units of %s; clients were told %d to %d", onHand, sku, least, most)
+	lower, upper = stockBoundsAt(c.rules.Stock[sku], c.changes[sku], forever-1)
+	lower, upper = lower-maxShipped, upper-minShipped
+	if known && (onHand < lower || onHand > upper) {
+		c.addViolation(nil, "in the end there are %d units of %s; clients were told %d to %d", onHand, sku, lower, upper)
 	}
 }
 
@@ -301,7 +301,7 @@ func (c *checker) final(sku string, final *Final) {
 func Progress(calls []Call, healed []time.Duration, within time.Duration) (stuck []time.Duration) {
 	var done []time.Duration
 	for _, c := range calls {
-		if !c.open() && c.Outcome != NotDone {
+		if !c.hasUnknownOutcome() && c.Outcome != NotDone {
 			done = append(done, c.End)
 		}
 	}
@@ -318,6 +318,6 @@ func Progress(calls []Call, healed []time.Duration, within time.Duration) (stuck
 // WriteVisualization writes an HTML page that shows the calls of one key and the search for their linearization.
 func Draw(w io.Writer, calls []Call, rules Rules) error {
 	m := keyModel(&rules)
-	_, info := porcupine.CheckOperationsVerbose(m, operations(calls), time.Minute)
+	_, info := porcupine.CheckOperationsVerbose(m, toOperations(calls), time.Minute)
 	return porcupine.Visualize(m, info, w)
 }

@@ -15,166 +15,166 @@ import (
 
 const ms = time.Millisecond
 
-var usual = Rules{Stock: map[string]int{"s": 3}, Slack: ms, Stale: 5 * ms, Patience: time.Minute}
+var defaultRules = Rules{Stock: map[string]int{"s": 3}, Slack: ms, Stale: 5 * ms, Patience: time.Minute}
 
 // millis returns a duration of n milliseconds.
-func at(n int) time.Duration { return time.Duration(n) * ms }
+func millis(n int) time.Duration { return time.Duration(n) * ms }
 
 // reserveCall returns a call that reserves units of the SKU s. Its start and end are in milliseconds.
-func reserve(key string, units int, from, to int, o Outcome, id string) Call {
-	return Call{Kind: Reserve, Key: key, SKU: "s", Units: units, Span: Span{at(from), at(to)}, Outcome: o, ID: id}
+func reserveCall(key string, units int, from, to int, o Outcome, id string) Call {
+	return Call{Kind: Reserve, Key: key, SKU: "s", Units: units, Span: Span{millis(from), millis(to)}, Outcome: o, ID: id}
 }
 
-func act(kind Kind, key, id string, from, to int, o Outcome) Call {
-	return Call{Kind: kind, Key: key, ID: id, SKU: "s", Span: Span{at(from), at(to)}, Outcome: o}
+func actionCall(kind Kind, key, id string, from, to int, o Outcome) Call {
+	return Call{Kind: kind, Key: key, ID: id, SKU: "s", Span: Span{millis(from), millis(to)}, Outcome: o}
 }
 
 // withExpiry returns the call with an expiry time, in milliseconds, in its response.
-func until(c Call, expires int) Call {
-	c.Expires = at(expires)
+func withExpiry(c Call, expires int) Call {
+	c.Expires = millis(expires)
 	return c
 }
 
 // historyCase is an operation history and a part of the violation that it should cause. If wantViolation is empty,
 // the history is correct.
-type sample struct {
-	calls []Call
-	final *Final
-	wrong string
+type historyCase struct {
+	calls         []Call
+	final         *Final
+	wantViolation string
 }
 
 // checkHistories checks each history in a subtest.
-func judge(t *testing.T, samples map[string]sample) {
+func checkHistories(t *testing.T, samples map[string]historyCase) {
 	t.Helper()
 	for name, c := range samples {
 		t.Run(name, func(t *testing.T) {
-			r := Check(c.calls, usual, c.final)
-			isExpected := func(v Violation) bool { return strings.Contains(v.String(), c.wrong) }
-			if c.wrong == "" && len(r.Violations) > 0 {
+			r := Check(c.calls, defaultRules, c.final)
+			isExpected := func(v Violation) bool { return strings.Contains(v.String(), c.wantViolation) }
+			if c.wantViolation == "" && len(r.Violations) > 0 {
 				t.Errorf("got the violations %v, want none", r.Violations)
 			}
-			if c.wrong != "" && !slices.ContainsFunc(r.Violations, isExpected) {
-				t.Errorf("got the violations %v, want one that contains %q", r.Violations, c.wrong)
+			if c.wantViolation != "" && !slices.ContainsFunc(r.Violations, isExpected) {
+				t.Errorf("got the violations %v, want one that contains %q", r.Violations, c.wantViolation)
 			}
 		})
 	}
 }
 
 func TestHistories(t *testing.T) {
-	judge(t, map[string]sample{
+	checkHistories(t, map[string]historyCase{
 		"sale": {calls: []Call{
-			reserve("a", 2, 1, 2, Held, "r1"), act(Confirm, "a", "r1", 3, 4, Sold), reserve("b", 2, 10, 11, Short, ""),
+			reserveCall("a", 2, 1, 2, Held, "r1"), actionCall(Confirm, "a", "r1", 3, 4, Sold), reserveCall("b", 2, 10, 11, Short, ""),
 		}, final: &Final{Status: map[string]Outcome{"r1": Sold}, Taken: map[string]int{"s": 2}}},
 		"retry": {calls: []Call{
-			reserve("a", 2, 1, 2, Unknown, ""), reserve("a", 2, 3, 4, Held, "r1"), reserve("a", 2, 5, 6, Held, "r1"),
+			reserveCall("a", 2, 1, 2, Unknown, ""), reserveCall("a", 2, 3, 4, Held, "r1"), reserveCall("a", 2, 5, 6, Held, "r1"),
 		}},
 		"retry gets another reservation": {calls: []Call{
-			reserve("a", 1, 1, 2, Held, "r1"), reserve("a", 1, 5, 6, Held, "r2"),
-		}, wrong: "key a"},
+			reserveCall("a", 1, 1, 2, Held, "r1"), reserveCall("a", 1, 5, 6, Held, "r2"),
+		}, wantViolation: "key a"},
 		"retry is rejected": {calls: []Call{
-			reserve("a", 3, 1, 2, Held, "r1"), reserve("a", 3, 5, 6, Short, ""),
-		}, wrong: "key a"},
+			reserveCall("a", 3, 1, 2, Held, "r1"), reserveCall("a", 3, 5, 6, Short, ""),
+		}, wantViolation: "key a"},
 		"two keys with one reservation": {calls: []Call{
-			reserve("a", 1, 1, 2, Held, "r1"), reserve("b", 1, 5, 6, Held, "r1"),
-		}, wrong: "two keys"},
+			reserveCall("a", 1, 1, 2, Held, "r1"), reserveCall("b", 1, 5, 6, Held, "r1"),
+		}, wantViolation: "two keys"},
 		"attempt with an unknown outcome takes effect late": {calls: []Call{
-			reserve("a", 3, 1, 2, Unknown, ""), reserve("b", 3, 3, 4, Held, "r2"), act(Cancel, "b", "r2", 5, 6, Canceled),
-			reserve("a", 3, 10, 11, Held, "r1"),
+			reserveCall("a", 3, 1, 2, Unknown, ""), reserveCall("b", 3, 3, 4, Held, "r2"), actionCall(Cancel, "b", "r2", 5, 6, Canceled),
+			reserveCall("a", 3, 10, 11, Held, "r1"),
 		}},
 		"oversold": {calls: []Call{
-			reserve("a", 2, 1, 2, Held, "r1"), reserve("b", 2, 3, 4, Held, "r2"),
-		}, wrong: "4 units of s are held"},
+			reserveCall("a", 2, 1, 2, Held, "r1"), reserveCall("b", 2, 3, 4, Held, "r2"),
+		}, wantViolation: "4 units of s are held"},
 		"units are reserved during a concurrent cancel": {calls: []Call{
-			reserve("a", 3, 1, 2, Held, "r1"), act(Cancel, "a", "r1", 3, 9, Canceled), reserve("b", 3, 4, 5, Held, "r2"),
+			reserveCall("a", 3, 1, 2, Held, "r1"), actionCall(Cancel, "a", "r1", 3, 9, Canceled), reserveCall("b", 3, 4, 5, Held, "r2"),
 		}},
 		"rejection although enough units are available": {calls: []Call{
-			reserve("a", 1, 1, 2, Held, "r1"), reserve("b", 2, 10, 11, Short, ""),
-		}, wrong: "2 units of s were refused"},
+			reserveCall("a", 1, 1, 2, Held, "r1"), reserveCall("b", 2, 10, 11, Short, ""),
+		}, wantViolation: "2 units of s were refused"},
 		"unknown outcome justifies a rejection": {calls: []Call{
-			reserve("a", 2, 1, 2, Unknown, ""), reserve("b", 2, 10, 11, Short, ""),
+			reserveCall("a", 2, 1, 2, Unknown, ""), reserveCall("b", 2, 10, 11, Short, ""),
 		}},
 		"rejection soon after units were released": {calls: []Call{
-			reserve("a", 3, 1, 2, Held, "r1"), act(Cancel, "a", "r1", 3, 4, Canceled), reserve("b", 2, 8, 10, Short, ""),
+			reserveCall("a", 3, 1, 2, Held, "r1"), actionCall(Cancel, "a", "r1", 3, 4, Canceled), reserveCall("b", 2, 8, 10, Short, ""),
 		}},
 		"rejection long after units were released": {calls: []Call{
-			reserve("a", 3, 1, 2, Held, "r1"), act(Cancel, "a", "r1", 3, 4, Canceled), reserve("b", 2, 10, 12, Short, ""),
-		}, wrong: "2 units of s were refused"},
+			reserveCall("a", 3, 1, 2, Held, "r1"), actionCall(Cancel, "a", "r1", 3, 4, Canceled), reserveCall("b", 2, 10, 12, Short, ""),
+		}, wantViolation: "2 units of s were refused"},
 		"oversold by an attempt with an unknown outcome": {calls: []Call{
-			reserve("a", 3, 20, 21, Held, "r1"), reserve("b", 3, 30, 90, Short, ""), act(Cancel, "a", "r1", 22, 24, Canceled),
-			reserve("c", 3, 40, 80, Unknown, ""), reserve("d", 3, 60, 61, Held, "r2"), reserve("c", 3, 62, 63, Held, "r3"),
-		}, wrong: "6 units"},
+			reserveCall("a", 3, 20, 21, Held, "r1"), reserveCall("b", 3, 30, 90, Short, ""), actionCall(Cancel, "a", "r1", 22, 24, Canceled),
+			reserveCall("c", 3, 40, 80, Unknown, ""), reserveCall("d", 3, 60, 61, Held, "r2"), reserveCall("c", 3, 62, 63, Held, "r3"),
+		}, wantViolation: "6 units"},
 		"confirmed and then expired": {calls: []Call{
-			until(reserve("a", 1, 1, 2, Held, "r1"), 10), act(Confirm, "a", "r1", 3, 4, Sold), act(Read, "a", "r1", 20, 21, Expired),
-		}, wrong: "key a"},
+			withExpiry(reserveCall("a", 1, 1, 2, Held, "r1"), 10), actionCall(Confirm, "a", "r1", 3, 4, Sold), actionCall(Read, "a", "r1", 20, 21, Expired),
+		}, wantViolation: "key a"},
 		"expired in time": {calls: []Call{
-			until(reserve("a", 3, 1, 2, Held, "r1"), 10), act(Confirm, "a", "r1", 13, 14, Expired), reserve("b", 3, 15, 16, Held, "r2"),
+			withExpiry(reserveCall("a", 3, 1, 2, Held, "r1"), 10), actionCall(Confirm, "a", "r1", 13, 14, Expired), reserveCall("b", 3, 15, 16, Held, "r2"),
 		}},
 		"expired and then canceled": {calls: []Call{
-			until(reserve("a", 3, 1, 2, Held, "r1"), 10), act(Extend, "a", "r1", 13, 14, Expired), act(Cancel, "a", "r1", 15, 16, Canceled),
-			act(Read, "a", "r1", 17, 18, Canceled),
+			withExpiry(reserveCall("a", 3, 1, 2, Held, "r1"), 10), actionCall(Extend, "a", "r1", 13, 14, Expired), actionCall(Cancel, "a", "r1", 15, 16, Canceled),
+			actionCall(Read, "a", "r1", 17, 18, Canceled),
 		}},
 		"canceled and then expired": {calls: []Call{
-			until(reserve("a", 3, 1, 2, Held, "r1"), 10), act(Cancel, "a", "r1", 15, 16, Canceled), act(Read, "a", "r1", 17, 18, Expired),
-		}, wrong: "key a"},
+			withExpiry(reserveCall("a", 3, 1, 2, Held, "r1"), 10), actionCall(Cancel, "a", "r1", 15, 16, Canceled), actionCall(Read, "a", "r1", 17, 18, Expired),
+		}, wantViolation: "key a"},
 		"expired early": {calls: []Call{
-			until(reserve("a", 1, 1, 2, Held, "r1"), 10), act(Confirm, "a", "r1", 3, 4, Expired),
-		}, wrong: "key a"},
+			withExpiry(reserveCall("a", 1, 1, 2, Held, "r1"), 10), actionCall(Confirm, "a", "r1", 3, 4, Expired),
+		}, wantViolation: "key a"},
 		"units are reserved again before the expiry": {calls: []Call{
-			until(reserve("a", 3, 1, 2, Held, "r1"), 10), reserve("b", 3, 4, 5, Held, "r2"), act(Read, "a", "r1", 12, 13, Expired),
-		}, wrong: "6 units of s are held"},
+			withExpiry(reserveCall("a", 3, 1, 2, Held, "r1"), 10), reserveCall("b", 3, 4, 5, Held, "r2"), actionCall(Read, "a", "r1", 12, 13, Expired),
+		}, wantViolation: "6 units of s are held"},
 		"confirmed after the expiry": {calls: []Call{
-			until(reserve("a", 1, 1, 2, Held, "r1"), 10), act(Read, "a", "r1", 12, 13, Expired), act(Confirm, "a", "r1", 15, 16, Sold),
-		}, wrong: "key a"},
+			withExpiry(reserveCall("a", 1, 1, 2, Held, "r1"), 10), actionCall(Read, "a", "r1", 12, 13, Expired), actionCall(Confirm, "a", "r1", 15, 16, Sold),
+		}, wantViolation: "key a"},
 		"canceled and confirmed concurrently": {calls: []Call{
-			reserve("a", 1, 1, 2, Held, "r1"), act(Cancel, "a", "r1", 3, 6, Canceled), act(Confirm, "a", "r1", 3, 6, Sold),
-		}, wrong: "key a"},
+			reserveCall("a", 1, 1, 2, Held, "r1"), actionCall(Cancel, "a", "r1", 3, 6, Canceled), actionCall(Confirm, "a", "r1", 3, 6, Sold),
+		}, wantViolation: "key a"},
 		"cancel with an unknown outcome takes effect late": {calls: []Call{
-			reserve("a", 1, 1, 2, Held, "r1"), act(Cancel, "a", "r1", 3, 4, Unknown), act(Read, "a", "r1", 5, 6, Held), act(Read, "a", "r1", 7, 8, Canceled),
+			reserveCall("a", 1, 1, 2, Held, "r1"), actionCall(Cancel, "a", "r1", 3, 4, Unknown), actionCall(Read, "a", "r1", 5, 6, Held), actionCall(Read, "a", "r1", 7, 8, Canceled),
 		}},
 		"cancel is undone": {calls: []Call{
-			reserve("a", 1, 1, 2, Held, "r1"), act(Cancel, "a", "r1", 3, 4, Canceled), act(Read, "a", "r1", 5, 6, Held),
-		}, wrong: "key a"},
-		"read of a reservation that was never created": {calls: []Call{act(Read, "a", "r1", 5, 6, Held)}, wrong: "key a"},
+			reserveCall("a", 1, 1, 2, Held, "r1"), actionCall(Cancel, "a", "r1", 3, 4, Canceled), actionCall(Read, "a", "r1", 5, 6, Held),
+		}, wantViolation: "key a"},
+		"read of a reservation that was never created": {calls: []Call{actionCall(Read, "a", "r1", 5, 6, Held)}, wantViolation: "key a"},
 		"reservation disappears": {calls: []Call{
-			reserve("a", 1, 1, 2, Held, "r1"), act(Read, "a", "r1", 5, 6, NotFound),
-		}, wrong: "key a"},
+			reserveCall("a", 1, 1, 2, Held, "r1"), actionCall(Read, "a", "r1", 5, 6, NotFound),
+		}, wantViolation: "key a"},
 		"expired by the final state": {calls: []Call{
-			until(reserve("a", 1, 1, 2, Held, "r1"), 10),
+			withExpiry(reserveCall("a", 1, 1, 2, Held, "r1"), 10),
 		}, final: &Final{At: 20 * ms, Status: map[string]Outcome{"r1": Expired}, Taken: map[string]int{"s": 0}}},
 		"expired too early in the final state": {calls: []Call{
-			until(reserve("a", 1, 1, 2, Held, "r1"), 30),
-		}, final: &Final{At: 20 * ms, Status: map[string]Outcome{"r1": Expired}, Taken: map[string]int{"s": 0}}, wrong: "key a"},
+			withExpiry(reserveCall("a", 1, 1, 2, Held, "r1"), 30),
+		}, final: &Final{At: 20 * ms, Status: map[string]Outcome{"r1": Expired}, Taken: map[string]int{"s": 0}}, wantViolation: "key a"},
 		"final state has another status": {calls: []Call{
-			reserve("a", 1, 1, 2, Held, "r1"), act(Confirm, "a", "r1", 3, 4, Sold),
-		}, final: &Final{Status: map[string]Outcome{"r1": Held}, Taken: map[string]int{"s": 1}}, wrong: "key a"},
+			reserveCall("a", 1, 1, 2, Held, "r1"), actionCall(Confirm, "a", "r1", 3, 4, Sold),
+		}, final: &Final{Status: map[string]Outcome{"r1": Held}, Taken: map[string]int{"s": 1}}, wantViolation: "key a"},
 		"final state has lost a unit": {calls: []Call{
-			reserve("a", 1, 1, 2, Held, "r1"),
-		}, final: &Final{Taken: map[string]int{"s": 0}}, wrong: "in the end 0 units"},
+			reserveCall("a", 1, 1, 2, Held, "r1"),
+		}, final: &Final{Taken: map[string]int{"s": 0}}, wantViolation: "in the end 0 units"},
 		"final state has an extra unit": {calls: []Call{
-			reserve("a", 1, 1, 2, Held, "r1"), reserve("b", 1, 1, 2, NotDone, ""),
-		}, final: &Final{Taken: map[string]int{"s": 2}}, wrong: "in the end 2 units"},
+			reserveCall("a", 1, 1, 2, Held, "r1"), reserveCall("b", 1, 1, 2, NotDone, ""),
+		}, final: &Final{Taken: map[string]int{"s": 2}}, wantViolation: "in the end 2 units"},
 		"final state includes an unknown outcome": {calls: []Call{
-			reserve("a", 1, 1, 2, Unknown, ""),
+			reserveCall("a", 1, 1, 2, Unknown, ""),
 		}, final: &Final{Taken: map[string]int{"s": 1}}},
 		"attempt takes effect after its retry was rejected": {calls: []Call{
-			reserve("a", 1, 1, 2, Unknown, ""), reserve("b", 3, 1, 2, Held, "r1"), reserve("a", 1, 3, 4, Short, ""), act(Cancel, "b", "r1", 5, 6, Canceled),
+			reserveCall("a", 1, 1, 2, Unknown, ""), reserveCall("b", 3, 1, 2, Held, "r1"), reserveCall("a", 1, 3, 4, Short, ""), actionCall(Cancel, "b", "r1", 5, 6, Canceled),
 		}, final: &Final{Taken: map[string]int{"s": 1}}},
 		"rejected attempt takes a unit": {calls: []Call{
-			reserve("b", 3, 1, 2, Held, "r1"), reserve("a", 1, 3, 4, Short, ""), act(Cancel, "b", "r1", 5, 6, Canceled),
-		}, final: &Final{Taken: map[string]int{"s": 1}}, wrong: "in the end 1 units"},
+			reserveCall("b", 3, 1, 2, Held, "r1"), reserveCall("a", 1, 3, 4, Short, ""), actionCall(Cancel, "b", "r1", 5, 6, Canceled),
+		}, final: &Final{Taken: map[string]int{"s": 1}}, wantViolation: "in the end 1 units"},
 		"attempt after a rejection takes effect": {calls: []Call{
-			reserve("b", 3, 1, 2, Held, "r1"), reserve("a", 1, 3, 4, Short, ""), act(Cancel, "b", "r1", 5, 6, Canceled), reserve("a", 1, 7, 8, Unknown, ""),
+			reserveCall("b", 3, 1, 2, Held, "r1"), reserveCall("a", 1, 3, 4, Short, ""), actionCall(Cancel, "b", "r1", 5, 6, Canceled), reserveCall("a", 1, 7, 8, Unknown, ""),
 		}, final: &Final{Taken: map[string]int{"s": 1}}},
 	})
 }
 
 func TestLateConfirmationTakesAgain(t *testing.T) {
-	rules := usual
+	rules := defaultRules
 	rules.Retake = true
 	calls := []Call{
-		until(reserve("a", 3, 1, 2, Held, "r1"), 10), act(Read, "a", "r1", 12, 13, Expired),
-		until(reserve("b", 3, 14, 15, Held, "r2"), 20), act(Confirm, "a", "r1", 16, 17, Short),
-		act(Read, "b", "r2", 24, 25, Expired), act(Confirm, "a", "r1", 27, 28, Sold),
+		withExpiry(reserveCall("a", 3, 1, 2, Held, "r1"), 10), actionCall(Read, "a", "r1", 12, 13, Expired),
+		withExpiry(reserveCall("b", 3, 14, 15, Held, "r2"), 20), actionCall(Confirm, "a", "r1", 16, 17, Short),
+		actionCall(Read, "b", "r2", 24, 25, Expired), actionCall(Confirm, "a", "r1", 27, 28, Sold),
 	}
 	if r := Check(calls, rules, nil); len(r.Violations) > 0 {
 		t.Errorf("got the violations %v, want none", r.Violations)
@@ -183,56 +183,56 @@ func TestLateConfirmationTakesAgain(t *testing.T) {
 
 // modelServer is a correct inventory service for one SKU. Its reservations last for hours, so none expires in a
 // test.
-type server struct {
-	mu      sync.Mutex
-	began   time.Time
-	left    int
-	ids     map[string]string
-	first   map[string]Answer // The stored response to each request, by its kind and keys.
-	now     map[string]Answer // The current state of each reservation, by ID.
-	changed map[string]bool   // The IDs of the reservations whose carts were changed.
-	onHand  int
+type modelServer struct {
+	mu              sync.Mutex
+	began           time.Time
+	available       int
+	ids             map[string]string
+	storedResponses map[string]Answer // The stored response to each request, by its kind and keys.
+	reservations    map[string]Answer // The current state of each reservation, by ID.
+	changedCarts    map[string]bool   // The IDs of the reservations whose carts were changed.
+	onHand          int
 }
 
-func newServer(stock int) *server {
-	return &server{began: time.Now(), left: stock, onHand: stock, ids: map[string]string{}, first: map[string]Answer{}, now: map[string]Answer{}, changed: map[string]bool{}}
+func newModelServer(stock int) *modelServer {
+	return &modelServer{began: time.Now(), available: stock, onHand: stock, ids: map[string]string{}, storedResponses: map[string]Answer{}, reservations: map[string]Answer{}, changedCarts: map[string]bool{}}
 }
 
 // apply executes a call and returns its response. Each idempotency key takes effect only once.
-func (s *server) do(c Call) Answer {
+func (s *modelServer) apply(c Call) Answer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	name := string(c.Kind) + c.Key + c.Op
-	if a, known := s.first[name]; known && (c.Kind == Reserve || c.Kind == Change || c.Kind == Return || c.changesStock()) {
-		if now := s.now[a.ID]; c.Kind == Reserve && s.changed[a.ID] {
+	if a, known := s.storedResponses[name]; known && (c.Kind == Reserve || c.Kind == Change || c.Kind == Return || c.changesStock()) {
+		if now := s.reservations[a.ID]; c.Kind == Reserve && s.changedCarts[a.ID] {
 			a.Has, a.Expires = now.Has, now.Expires
 		}
 		return a
 	}
-	a := s.now[c.ID]
+	a := s.reservations[c.ID]
 	switch {
-	case (c.Kind == Reserve || c.Kind == Adjust) && s.left < max(c.Units, -c.Units):
+	case (c.Kind == Reserve || c.Kind == Adjust) && s.available < max(c.Units, -c.Units):
 		return Answer{Outcome: map[Kind]Outcome{Reserve: Short, Adjust: Refused}[c.Kind]}
 	case c.changesStock():
-		s.left += c.Units
+		s.available += c.Units
 		s.onHand += c.Units
 		a = Answer{Outcome: Done}
 	case c.Kind == Reserve:
 		a = Answer{Outcome: Held, ID: "r-" + c.Key, Has: c.Units, Expires: s.began.Add(time.Hour)}
-		s.left -= c.Units
-	case c.Kind == Change && a.Outcome == Held && s.left < c.Units:
+		s.available -= c.Units
+	case c.Kind == Change && a.Outcome == Held && s.available < c.Units:
 		a = Answer{Outcome: Short}
 	case c.Kind == Change && a.Outcome == Held:
 		a.Has += c.Units
-		s.left -= c.Units
-		s.changed[a.ID] = true
+		s.available -= c.Units
+		s.changedCarts[a.ID] = true
 	case c.Kind == Extend && a.Outcome == Held:
 		a.Expires = time.Now().Add(c.TTL)
 	case c.Kind == Confirm && a.Outcome == Held:
 		a.Outcome = Sold
 	case c.Kind == Cancel && a.Outcome == Held:
 		a.Outcome = Canceled
-		s.left += a.Has
+		s.available += a.Has
 	case (c.Kind == Ship || c.Kind == Return) && a.Outcome != Sold && a.Outcome != Returned:
 		return Answer{Outcome: NotSold}
 	case c.Kind == Ship && a.Away == 0:
@@ -240,32 +240,32 @@ func (s *server) do(c Call) Answer {
 	case c.Kind == Return && a.Has < c.Units:
 		return Answer{Outcome: Refused}
 	case c.Kind == Return:
-		s.left += c.Units
+		s.available += c.Units
 		a.Has -= c.Units
 		if a.Has == 0 {
 			a.Outcome = Returned
 		}
 	}
-	s.first[name] = a
+	s.storedResponses[name] = a
 	if a.ID != "" {
-		s.now[a.ID] = a
+		s.reservations[a.ID] = a
 	}
 	return a
 }
 
 // buyer is a client of a modelServer that records its calls.
 type buyer struct {
-	*server
+	*modelServer
 	recorder *Recorder
 	rand     *rand.Rand
 	number   int
 }
 
 // sendOnce sends and records a call. It loses one in five responses.
-func (b *buyer) ask(c Call) Answer {
+func (b *buyer) sendOnce(c Call) Answer {
 	c.Client, c.SKU = b.number, "s"
 	p := b.recorder.Begin(c)
-	a := b.do(c)
+	a := b.apply(c)
 	if b.rand.IntN(5) == 0 {
 		a = Answer{Outcome: Unknown}
 	}
@@ -274,22 +274,22 @@ func (b *buyer) ask(c Call) Answer {
 }
 
 // sendUntilResponse retries a call until a response arrives.
-func (b *buyer) insist(c Call) (a Answer) {
+func (b *buyer) sendUntilResponse(c Call) (a Answer) {
 	for a.Outcome = Unknown; a.Outcome == Unknown; {
-		a = b.ask(c)
+		a = b.sendOnce(c)
 	}
 	return a
 }
 
 // runRandomOrder creates a reservation and performs random operations on it. Sometimes it changes the stock
 // instead.
-func (b *buyer) order(key string) {
+func (b *buyer) runRandomOrder(key string) {
 	if n := b.rand.IntN(20); n < 3 {
-		b.insist(Call{Kind: []Kind{Restock, Adjust, Count}[n], Key: key, Units: []int{1, -1, 1}[n]})
+		b.sendUntilResponse(Call{Kind: []Kind{Restock, Adjust, Count}[n], Key: key, Units: []int{1, -1, 1}[n]})
 		return
 	}
-	made := Call{Kind: Reserve, Key: key, Units: 1 + b.rand.IntN(3)}
-	a := b.insist(made)
+	mayExist := Call{Kind: Reserve, Key: key, Units: 1 + b.rand.IntN(3)}
+	a := b.sendUntilResponse(mayExist)
 	if a.Outcome != Held {
 		return
 	}
@@ -301,41 +301,41 @@ func (b *buyer) order(key string) {
 		case Extend:
 			c.TTL = time.Duration(1+b.rand.IntN(5)) * time.Hour
 		case Reserve:
-			c = made
+			c = mayExist
 		case Ship:
-			b.insist(c)
+			b.sendUntilResponse(c)
 			continue
 		case Change, Return:
 			c.Op, c.Units = fmt.Sprintf("%s-%d", key, i), 1
 			if kind == Change && a.Has > 2 && b.rand.IntN(2) == 0 {
 				c.Units = -1
 			}
-			b.insist(c)
+			b.sendUntilResponse(c)
 			continue
 		}
-		b.ask(c)
+		b.sendOnce(c)
 	}
 }
 
 // simulateSale runs concurrent buyers against a modelServer, and returns their calls and the final state.
-func sale(seed uint64, clients, orders, stock int) ([]Call, *Final) {
-	s := newServer(stock)
+func simulateSale(seed uint64, clients, orders, stock int) ([]Call, *Final) {
+	s := newModelServer(stock)
 	recorder := NewRecorder()
 	var all sync.WaitGroup
 	for client := range clients {
 		all.Go(func() {
-			b := &buyer{server: s, recorder: recorder, rand: rand.New(rand.NewPCG(seed, uint64(client))), number: client}
+			b := &buyer{modelServer: s, recorder: recorder, rand: rand.New(rand.NewPCG(seed, uint64(client))), number: client}
 			for n := range orders {
-				b.order(fmt.Sprintf("%d-%d", client, n))
+				b.runRandomOrder(fmt.Sprintf("%d-%d", client, n))
 			}
 		})
 	}
 	all.Wait()
 	final := &Final{
 		At: recorder.Since(time.Now()), Status: map[string]Outcome{}, Has: map[string]int{},
-		Taken: map[string]int{"s": s.onHand - s.left}, OnHand: map[string]int{"s": s.onHand},
+		Taken: map[string]int{"s": s.onHand - s.available}, OnHand: map[string]int{"s": s.onHand},
 	}
-	for id, a := range s.now {
+	for id, a := range s.reservations {
 		final.Status[id], final.Has[id] = a.Outcome, a.Has
 		if a.Away > 0 {
 			final.Taken["s"] -= a.Has
@@ -345,10 +345,10 @@ func sale(seed uint64, clients, orders, stock int) ([]Call, *Final) {
 	return recorder.Calls(), final
 }
 
-func TestCorrectServer(t *testing.T) {
+func TestCorrectServerHasNoViolations(t *testing.T) {
 	done := map[Kind]int{}
 	for seed := range uint64(20) {
-		calls, final := sale(seed, 4, 40, 20)
+		calls, final := simulateSale(seed, 4, 40, 20)
 		r := Check(calls, Rules{Stock: map[string]int{"s": 20}, Slack: ms, Patience: time.Minute}, final)
 		if len(r.Violations) > 0 {
 			t.Fatalf("seed %d: got the report %v, want no violations; the first is\n%v", seed, r, r.Violations[:1])
@@ -360,7 +360,7 @@ func TestCorrectServer(t *testing.T) {
 			done[kind] += n
 		}
 	}
-	for _, kind := range kinds {
+	for _, kind := range allKinds {
 		if done[kind] < 20 {
 			t.Errorf("got %d successful %s calls, want at least 20", done[kind], kind)
 		}
@@ -370,13 +370,13 @@ func TestCorrectServer(t *testing.T) {
 // TestNonLinearizableSKUIsDetected checks a history whose totals are possible at every time, but which has no
 // linearization. The rejection of x implies that b was reserved earlier, so a, b and d together have more than the
 // two units in stock.
-func TestNoOrderIsNoticed(t *testing.T) {
+func TestNonLinearizableSKUIsDetected(t *testing.T) {
 	calls := []Call{
-		reserve("a", 1, 0, 4, Held, "r1"),
-		reserve("b", 1, 5, 30, Held, "r2"),
-		reserve("x", 1, 11, 12, Short, ""),
-		reserve("d", 1, 13, 14, Held, "r3"),
-		act(Cancel, "a", "r1", 20, 25, Canceled),
+		reserveCall("a", 1, 0, 4, Held, "r1"),
+		reserveCall("b", 1, 5, 30, Held, "r2"),
+		reserveCall("x", 1, 11, 12, Short, ""),
+		reserveCall("d", 1, 13, 14, Held, "r3"),
+		actionCall(Cancel, "a", "r1", 20, 25, Canceled),
 	}
 	rules := Rules{Stock: map[string]int{"s": 2}}
 	if r := Check(calls, rules, nil); len(r.Violations) > 0 {
@@ -394,7 +394,7 @@ func TestNoOrderIsNoticed(t *testing.T) {
 }
 
 // TestCorruptedHistoriesAreDetected checks that changing one call of a correct history causes a violation.
-func TestChangedHistoriesAreNoticed(t *testing.T) {
+func TestCorruptedHistoriesAreDetected(t *testing.T) {
 	const plenty = 150
 	changes := map[string]func(c *Call) bool{
 		"another id": func(c *Call) bool {
@@ -414,7 +414,7 @@ func TestChangedHistoriesAreNoticed(t *testing.T) {
 	}
 	for name, change := range changes {
 		t.Run(name, func(t *testing.T) {
-			calls, final := sale(1, 4, 40, plenty)
+			calls, final := simulateSale(1, 4, 40, plenty)
 			changed := 0
 			for i := range calls {
 				mine := slices.Clone(calls)
@@ -422,7 +422,7 @@ func TestChangedHistoriesAreNoticed(t *testing.T) {
 					continue
 				}
 				changed++
-				sameUnits(mine, mine[i])
+				setUnitsOfAllAttempts(mine, mine[i])
 				if r := Check(mine, Rules{Stock: map[string]int{"s": plenty}, Slack: ms}, final); len(r.Violations) == 0 {
 					t.Fatalf("the corrupted call %+v caused no violation, want one", mine[i])
 				}
@@ -438,15 +438,15 @@ func TestChangedHistoriesAreNoticed(t *testing.T) {
 }
 
 // setUnitsOfAllAttempts copies the units of one attempt to all other attempts of the same request.
-func sameUnits(calls []Call, as Call) {
+func setUnitsOfAllAttempts(calls []Call, attempt Call) {
 	for i := range calls {
-		if c := &calls[i]; c.Kind == as.Kind && c.Key == as.Key && c.Op == as.Op {
-			c.Units = as.Units
+		if c := &calls[i]; c.Kind == attempt.Kind && c.Key == attempt.Key && c.Op == attempt.Op {
+			c.Units = attempt.Units
 		}
 	}
 }
 
-func TestFile(t *testing.T) {
+func TestHistoryFileRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		calls := rapid.SliceOf(rapid.Custom(func(t *rapid.T) Call {
 			return Call{
@@ -464,17 +464,17 @@ func TestFile(t *testing.T) {
 			t.Fatalf("Parse returned %v, %v, want %v", again, err, calls)
 		}
 	})
-	for _, bad := range []string{"{", "[]", `{"units":"x"}`, strings.Repeat("x", 2*maxLine)} {
+	for _, bad := range []string{"{", "[]", `{"units":"x"}`, strings.Repeat("x", 2*maxLineBytes)} {
 		if _, err := Parse(strings.NewReader(bad)); err == nil {
 			t.Errorf("Parse accepted %.20s…, want an error", bad)
 		}
 	}
 }
 
-func TestProgress(t *testing.T) {
+func TestFindStalls(t *testing.T) {
 	calls := []Call{
-		reserve("a", 1, 0, 10, Held, "r1"), reserve("b", 1, 20, 30, NotDone, ""), reserve("b", 1, 20, 31, Unknown, ""), reserve("b", 1, 20, 31, Odd, ""),
-		reserve("b", 1, 40, 100, Short, ""),
+		reserveCall("a", 1, 0, 10, Held, "r1"), reserveCall("b", 1, 20, 30, NotDone, ""), reserveCall("b", 1, 20, 31, Unknown, ""), reserveCall("b", 1, 20, 31, Odd, ""),
+		reserveCall("b", 1, 40, 100, Short, ""),
 	}
 	stuck := Progress(calls, []time.Duration{0, 11 * ms, 90 * ms, 101 * ms}, 20*ms)
 	if !slices.Equal(stuck, []time.Duration{11 * ms, 101 * ms}) {
@@ -482,9 +482,9 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-func TestDraw(t *testing.T) {
+func TestWriteVisualization(t *testing.T) {
 	var b bytes.Buffer
-	if err := Draw(&b, []Call{reserve("a", 1, 1, 2, Held, "r1")}, usual); err != nil || !strings.Contains(b.String(), "r1") {
+	if err := Draw(&b, []Call{reserveCall("a", 1, 1, 2, Held, "r1")}, defaultRules); err != nil || !strings.Contains(b.String(), "r1") {
 		t.Errorf("got the error %v and the page %.200s, want a page that shows r1", err, b.String())
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // maxLineBytes limits the length of a line in a history file.
-const maxLine = 64 << 10
+const maxLineBytes = 64 << 10
 
 // Write writes calls as JSON, one per line.
 func Write(w io.Writer, calls []Call) error {
@@ -25,7 +25,7 @@ func Write(w io.Writer, calls []Call) error {
 // Parse reads calls in the format that Write produces.
 func Parse(r io.Reader) (calls []Call, err error) {
 	lines := bufio.NewScanner(r)
-	lines.Buffer(nil, maxLine)
+	lines.Buffer(nil, maxLineBytes)
 	for lines.Scan() {
 		var c Call
 		if err := json.Unmarshal(lines.Bytes(), &c); err != nil {

@@ -15,11 +15,11 @@ import (
 // A call can take just three bytes of input and becomes a struct of about 230 bytes in a growing slice, which was
 // measured at 420 bytes per input byte.
 const (
-	answerPerByte, readAlways = 16, 64 << 10
-	callsPerByte              = 512
+	responseAllocPerByte, baseAlloc = 16, 64 << 10
+	historyAllocPerByte             = 512
 )
 
-var kinds = []Kind{Reserve, Confirm, Cancel, Read, Extend, Return, Restock, Adjust, Change, Ship, Count}
+var allKinds = []Kind{Reserve, Confirm, Cancel, Read, Extend, Return, Restock, Adjust, Change, Ship, Count}
 
 // FuzzParseAnswer checks that any response gets a valid outcome that is consistent with its HTTP status.
 func FuzzParseAnswer(f *testing.F) {
@@ -34,16 +34,16 @@ func FuzzParseAnswer(f *testing.F) {
 	f.Add(byte(5), http.StatusOK, []byte(`{"id":"r-1","status":"confirmed","lines":[{"sku":"s","quantity":0}]}`))
 	f.Add(byte(6), http.StatusOK, []byte(`{"sku":"s","version":3}`))
 	f.Fuzz(func(t *testing.T, which byte, status int, body []byte) {
-		kind := kinds[int(which)%len(kinds)]
+		kind := allKinds[int(which)%len(allKinds)]
 		var a Answer
-		fuzzing.InProportion(t, body, answerPerByte, readAlways, func() { a = ParseAnswer(kind, status, body) })
+		fuzzing.InProportion(t, body, responseAllocPerByte, baseAlloc, func() { a = ParseAnswer(kind, status, body) })
 		switch {
 		case a.Outcome == Held && status >= http.StatusBadRequest,
 			a.Outcome == NotDone && status != http.StatusServiceUnavailable && status != http.StatusTooManyRequests,
 			a.Outcome == Unknown && (a.ID != "" || a.Code != ""),
-			!slices.Contains(outcomes, a.Outcome),
+			!slices.Contains(knownOutcomes, a.Outcome),
 			a.Outcome == Odd && (a.ID != "" || a.Code == ""),
-			status/100 == 2 && a.Outcome != Odd && a.Outcome != Unknown && a.Outcome != Done && !slices.Contains(successes[kind], a.Outcome):
+			status/100 == 2 && a.Outcome != Odd && a.Outcome != Unknown && a.Outcome != Done && !slices.Contains(successOutcomes[kind], a.Outcome):
 			t.Errorf("%s with status %d and body %q was parsed as %+v, want an outcome that fits the status", kind, status, body, a)
 		}
 	})
@@ -60,11 +60,11 @@ func FuzzParse(f *testing.F) {
 	f.Add(file.Bytes())
 	f.Add([]byte("\n"))
 	f.Add([]byte(strings.Repeat("{}\n", 5000)))
-	f.Add([]byte(strings.Repeat("x", maxLine+1)))
+	f.Add([]byte(strings.Repeat("x", maxLineBytes+1)))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var calls []Call
 		var err error
-		fuzzing.InProportion(t, data, callsPerByte, readAlways, func() { calls, err = Parse(bytes.NewReader(data)) })
+		fuzzing.InProportion(t, data, historyAllocPerByte, baseAlloc, func() { calls, err = Parse(bytes.NewReader(data)) })
 		if err != nil {
 			return
 		}
@@ -72,7 +72,7 @@ func FuzzParse(f *testing.F) {
 		if err := Write(&file, calls); err != nil {
 			t.Fatal(err)
 		}
-		if slices.ContainsFunc(bytes.Split(file.Bytes(), []byte("\n")), func(line []byte) bool { return len(line) >= maxLine }) {
+		if slices.ContainsFunc(bytes.Split(file.Bytes(), []byte("\n")), func(line []byte) bool { return len(line) >= maxLineBytes }) {
 			return // Escaping has made a line too long.
 		}
 		if again, err := Parse(&file); err != nil || !reflect.DeepEqual(again, calls) {

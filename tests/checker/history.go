@@ -59,7 +59,7 @@ const (
 )
 
 // knownOutcomes lists all defined outcomes. Check treats any other value like Invalid.
-var outcomes = []Outcome{Unknown, NotDone, Held, Sold, Returned, Canceled, Expired, Short, Refused, NotFound, NotSold, Done, Odd}
+var knownOutcomes = []Outcome{Unknown, NotDone, Held, Sold, Returned, Canceled, Expired, Short, Refused, NotFound, NotSold, Done, Odd}
 
 // Call is one request and its response. Times are relative to the start of the recorder.
 type Call struct {
@@ -82,27 +82,29 @@ type Call struct {
 }
 
 // hasUnknownOutcome reports whether it is unknown if the call took effect.
-func (c *Call) open() bool { return c.Outcome == Unknown || c.odd() }
+func (c *Call) hasUnknownOutcome() bool { return c.Outcome == Unknown || c.hasInvalidResponse() }
 
 // hasInvalidResponse reports whether the call got a response that Stockade must never send.
-func (c *Call) odd() bool { return c.Outcome == Odd || !slices.Contains(outcomes, c.Outcome) }
+func (c *Call) hasInvalidResponse() bool {
+	return c.Outcome == Odd || !slices.Contains(knownOutcomes, c.Outcome)
+}
 
 // changesStock reports whether a call changes the stock, not a reservation.
 func (c *Call) changesStock() bool { return c.Kind == Restock || c.Kind == Adjust || c.Kind == Count }
 
 // Recorder records calls. Its methods are safe for concurrent use.
 type Recorder struct {
-	began time.Time
+	startedAt time.Time
 
 	mu    sync.Mutex
 	calls []Call
 }
 
 // NewRecorder returns a recorder whose time starts now.
-func NewRecorder() *Recorder { return &Recorder{began: time.Now()} }
+func NewRecorder() *Recorder { return &Recorder{startedAt: time.Now()} }
 
 // Since converts a wall-clock time to the time since the start of the recorder.
-func (r *Recorder) Since(t time.Time) time.Duration { return t.Sub(r.began) }
+func (r *Recorder) Since(t time.Time) time.Duration { return t.Sub(r.startedAt) }
 
 // Begin records the start of a call. Call End on the result when the response arrives, or when the client stops
 // waiting for it.

@@ -11,32 +11,32 @@ import (
 // possibleChanges returns the changes that calls of the given kinds may have made. All attempts with the same key
 // make one change, which has taken effect by the first successful response. Rejections are ignored, because an
 // earlier attempt with an unknown outcome may still take effect after a rejection.
-func changesOf(calls []Call, kinds ...Kind) (all []change) {
+func possibleChanges(calls []Call, kinds ...Kind) (all []unitChange) {
 	type name struct {
 		kind    Kind
 		sku     string
 		key, op string
 	}
-	of := map[name]int{}
+	indexByName := map[name]int{}
 	for i := range calls {
 		c := &calls[i]
 		done := c.Outcome == Done || c.Outcome == Sold || c.Outcome == Returned
 		if c.Kind == Change {
 			done = c.Outcome == Held
 		}
-		if !slices.Contains(kinds, c.Kind) || !done && !c.open() {
+		if !slices.Contains(kinds, c.Kind) || !done && !c.hasUnknownOutcome() {
 			continue
 		}
 		n := name{c.Kind, c.SKU, c.Key, c.Op}
-		at, known := of[n]
+		at, known := indexByName[n]
 		if !known {
 			at = len(all)
-			of[n] = at
-			all = append(all, change{units: c.Units, begun: forever, done: forever})
+			indexByName[n] = at
+			all = append(all, unitChange{units: c.Units, earliest: forever, latest: forever})
 		}
-		all[at].begun = min(all[at].begun, c.Begin)
+		all[at].earliest = min(all[at].earliest, c.Begin)
 		if done {
-			all[at].done = min(all[at].done, c.End)
+			all[at].latest = min(all[at].latest, c.End)
 		}
 	}
 	return all
@@ -44,7 +44,7 @@ func changesOf(calls []Call, kinds ...Kind) (all []change) {
 
 // splitStockChanges separates the calls that change the stock from the other calls, and returns their changes by
 // SKU.
-func stockChanges(calls []Call) (others []Call, of map[string][]change) {
+func splitStockChanges(calls []Call) (others []Call, changesBySKU map[string][]unitChange) {
 	bySKU := map[string][]Call{}
 	for _, c := range calls {
 		if c.changesStock() {
@@ -53,24 +53,24 @@ func stockChanges(calls []Call) (others []Call, of map[string][]change) {
 			others = append(others, c)
 		}
 	}
-	of = map[string][]change{}
+	changesBySKU = map[string][]unitChange{}
 	for _, sku := range slices.Sorted(maps.Keys(bySKU)) {
-		of[sku] = changesOf(bySKU[sku], Restock, Adjust, Count)
+		changesBySKU[sku] = possibleChanges(bySKU[sku], Restock, Adjust, Count)
 	}
-	return others, of
+	return others, changesBySKU
 }
 
 // stockBoundsAt returns the lowest and the highest possible stock at a time, given the initial stock and its
 // changes.
-func stockAt(stock int, changes []change, at time.Duration) (least, most int) {
-	least, most = stock, stock
+func stockBoundsAt(stock int, changes []unitChange, at time.Duration) (lower, upper int) {
+	lower, upper = stock, stock
 	for _, c := range changes {
-		if c.begun <= at {
-			least, most = least+min(0, c.units), most+max(0, c.units)
+		if c.earliest <= at {
+			lower, upper = lower+min(0, c.units), upper+max(0, c.units)
 		}
-		if c.done <= at {
-			least, most = least+max(0, c.units), most+min(0, c.units)
+		if c.latest <= at {
+			lower, upper = lower+max(0, c.units), upper+min(0, c.units)
 		}
 	}
-	return least, most
+	return lower, upper
 }

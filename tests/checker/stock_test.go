@@ -7,52 +7,52 @@ import (
 )
 
 // stockCall returns a call that changes the stock of the SKU s.
-func stock(kind Kind, key string, units, from, to int, o Outcome) Call {
-	return Call{Kind: kind, Key: key, SKU: "s", Units: units, Span: Span{at(from), at(to)}, Outcome: o}
+func stockCall(kind Kind, key string, units, from, to int, o Outcome) Call {
+	return Call{Kind: kind, Key: key, SKU: "s", Units: units, Span: Span{millis(from), millis(to)}, Outcome: o}
 }
 
 // finalStock returns a final state with the given on-hand units, and the given reserved or committed units.
-func onHand(units, taken int) *Final {
-	return &Final{At: at(90), Taken: map[string]int{"s": taken}, OnHand: map[string]int{"s": units}}
+func finalStock(units, taken int) *Final {
+	return &Final{At: millis(90), Taken: map[string]int{"s": taken}, OnHand: map[string]int{"s": units}}
 }
 
 // TestStockChanges checks histories with restocks and adjustments. The SKU starts with three units.
 func TestStockChanges(t *testing.T) {
-	judge(t, map[string]sample{
-		"restocked and reserved":               {calls: []Call{stock(Restock, "x", 2, 5, 9, Done), reserve("a", 5, 6, 7, Held, "r1")}, final: onHand(5, 5)},
-		"reserved before the restock":          {calls: []Call{stock(Restock, "x", 2, 5, 9, Done), reserve("a", 5, 3, 4, Held, "r1")}, wrong: "5 units of s are held"},
-		"more is reserved than was restocked":  {calls: []Call{stock(Restock, "x", 2, 5, 9, Done), reserve("a", 6, 10, 11, Held, "r1")}, wrong: "6 units of s are held at 11ms, and there are 5"},
-		"reserved after an unknown restock":    {calls: []Call{stock(Restock, "x", 2, 5, 9, Unknown), reserve("a", 5, 10, 11, Held, "r1")}, final: onHand(5, 5)},
-		"rejected after an unknown restock":    {calls: []Call{stock(Restock, "x", 2, 5, 9, Unknown), reserve("a", 5, 20, 21, Short, "")}, final: onHand(3, 0)},
-		"reserved after an unexecuted restock": {calls: []Call{stock(Restock, "x", 2, 5, 9, NotDone), reserve("a", 5, 10, 11, Held, "r1")}, wrong: "5 units of s are held"},
-		"rejected during the restock":          {calls: []Call{stock(Restock, "x", 2, 5, 9, Done), reserve("a", 5, 7, 8, Short, "")}},
-		"rejected soon after the restock":      {calls: []Call{stock(Restock, "x", 2, 5, 9, Done), reserve("a", 5, 13, 15, Short, "")}},
-		"rejected long after the restock":      {calls: []Call{stock(Restock, "x", 2, 5, 9, Done), reserve("a", 5, 15, 17, Short, "")}, wrong: "5 units of s were refused"},
-		"retried restock is applied once":      {calls: []Call{stock(Restock, "x", 2, 5, 9, Unknown), stock(Restock, "x", 2, 10, 11, Done)}, final: onHand(5, 0)},
-		"retried restock is applied twice":     {calls: []Call{stock(Restock, "x", 2, 5, 9, Unknown), stock(Restock, "x", 2, 10, 11, Done)}, final: onHand(7, 0), wrong: "in the end there are 7 units"},
-		"one of two restocks is lost":          {calls: []Call{stock(Restock, "x", 2, 5, 9, Done), stock(Restock, "y", 2, 10, 11, Done)}, final: onHand(5, 0), wrong: "in the end there are 5 units"},
-		"acknowledged restock is lost":         {calls: []Call{stock(Restock, "x", 2, 5, 9, Done)}, final: onHand(3, 0), wrong: "in the end there are 3 units"},
-		"final on-hand level is not known":     {calls: []Call{stock(Restock, "x", 2, 5, 9, Done)}, final: &Final{}},
-		"units removed":                        {calls: []Call{stock(Adjust, "x", -2, 5, 9, Done), reserve("a", 2, 20, 21, Short, ""), reserve("b", 1, 30, 31, Held, "r1")}, final: onHand(1, 1)},
-		"rejected before the removal":          {calls: []Call{stock(Adjust, "x", -2, 5, 9, Done), reserve("a", 2, 3, 4, Short, "")}, wrong: "2 units of s were refused"},
-		"reserved after the removal":           {calls: []Call{stock(Adjust, "x", -2, 5, 9, Done), reserve("a", 2, 10, 11, Held, "r1")}, wrong: "2 units of s are held at 11ms, and there are 1"},
-		"reserved after an unknown removal":    {calls: []Call{stock(Adjust, "x", -2, 5, 9, Unknown), reserve("a", 3, 10, 11, Held, "r1")}, final: onHand(3, 3)},
-		"rejected after an unknown removal":    {calls: []Call{stock(Adjust, "x", -2, 5, 9, Unknown), reserve("a", 3, 10, 11, Short, "")}, final: onHand(1, 0)},
-		"rejected after a rejected removal":    {calls: []Call{stock(Adjust, "x", -2, 5, 9, Refused), reserve("a", 3, 10, 11, Short, "")}, wrong: "3 units of s were refused"},
-		"rejected removal changes the stock":   {calls: []Call{stock(Adjust, "x", -2, 5, 9, Refused)}, final: onHand(1, 0), wrong: "in the end there are 1 units"},
-		"reserved units are removed":           {calls: []Call{reserve("a", 3, 1, 2, Held, "r1"), stock(Adjust, "x", -2, 5, 9, Done)}, wrong: "3 units of s are held at 9ms, and there are 1"},
-		"removed during a concurrent cancel":   {calls: []Call{reserve("a", 3, 1, 2, Held, "r1"), act(Cancel, "a", "r1", 3, 6, Canceled), stock(Adjust, "x", -2, 4, 5, Done)}, final: onHand(1, 0)},
-		"invalid response":                     {calls: []Call{stock(Adjust, "x", -2, 5, 9, Odd)}, wrong: "no answer"},
+	checkHistories(t, map[string]historyCase{
+		"restocked and reserved":               {calls: []Call{stockCall(Restock, "x", 2, 5, 9, Done), reserveCall("a", 5, 6, 7, Held, "r1")}, final: finalStock(5, 5)},
+		"reserved before the restock":          {calls: []Call{stockCall(Restock, "x", 2, 5, 9, Done), reserveCall("a", 5, 3, 4, Held, "r1")}, wantViolation: "5 units of s are held"},
+		"more is reserved than was restocked":  {calls: []Call{stockCall(Restock, "x", 2, 5, 9, Done), reserveCall("a", 6, 10, 11, Held, "r1")}, wantViolation: "6 units of s are held at 11ms, and there are 5"},
+		"reserved after an unknown restock":    {calls: []Call{stockCall(Restock, "x", 2, 5, 9, Unknown), reserveCall("a", 5, 10, 11, Held, "r1")}, final: finalStock(5, 5)},
+		"rejected after an unknown restock":    {calls: []Call{stockCall(Restock, "x", 2, 5, 9, Unknown), reserveCall("a", 5, 20, 21, Short, "")}, final: finalStock(3, 0)},
+		"reserved after an unexecuted restock": {calls: []Call{stockCall(Restock, "x", 2, 5, 9, NotDone), reserveCall("a", 5, 10, 11, Held, "r1")}, wantViolation: "5 units of s are held"},
+		"rejected during the restock":          {calls: []Call{stockCall(Restock, "x", 2, 5, 9, Done), reserveCall("a", 5, 7, 8, Short, "")}},
+		"rejected soon after the restock":      {calls: []Call{stockCall(Restock, "x", 2, 5, 9, Done), reserveCall("a", 5, 13, 15, Short, "")}},
+		"rejected long after the restock":      {calls: []Call{stockCall(Restock, "x", 2, 5, 9, Done), reserveCall("a", 5, 15, 17, Short, "")}, wantViolation: "5 units of s were refused"},
+		"retried restock is applied once":      {calls: []Call{stockCall(Restock, "x", 2, 5, 9, Unknown), stockCall(Restock, "x", 2, 10, 11, Done)}, final: finalStock(5, 0)},
+		"retried restock is applied twice":     {calls: []Call{stockCall(Restock, "x", 2, 5, 9, Unknown), stockCall(Restock, "x", 2, 10, 11, Done)}, final: finalStock(7, 0), wantViolation: "in the end there are 7 units"},
+		"one of two restocks is lost":          {calls: []Call{stockCall(Restock, "x", 2, 5, 9, Done), stockCall(Restock, "y", 2, 10, 11, Done)}, final: finalStock(5, 0), wantViolation: "in the end there are 5 units"},
+		"acknowledged restock is lost":         {calls: []Call{stockCall(Restock, "x", 2, 5, 9, Done)}, final: finalStock(3, 0), wantViolation: "in the end there are 3 units"},
+		"final on-hand level is not known":     {calls: []Call{stockCall(Restock, "x", 2, 5, 9, Done)}, final: &Final{}},
+		"units removed":                        {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, Done), reserveCall("a", 2, 20, 21, Short, ""), reserveCall("b", 1, 30, 31, Held, "r1")}, final: finalStock(1, 1)},
+		"rejected before the removal":          {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, Done), reserveCall("a", 2, 3, 4, Short, "")}, wantViolation: "2 units of s were refused"},
+		"reserved after the removal":           {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, Done), reserveCall("a", 2, 10, 11, Held, "r1")}, wantViolation: "2 units of s are held at 11ms, and there are 1"},
+		"reserved after an unknown removal":    {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, Unknown), reserveCall("a", 3, 10, 11, Held, "r1")}, final: finalStock(3, 3)},
+		"rejected after an unknown removal":    {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, Unknown), reserveCall("a", 3, 10, 11, Short, "")}, final: finalStock(1, 0)},
+		"rejected after a rejected removal":    {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, Refused), reserveCall("a", 3, 10, 11, Short, "")}, wantViolation: "3 units of s were refused"},
+		"rejected removal changes the stock":   {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, Refused)}, final: finalStock(1, 0), wantViolation: "in the end there are 1 units"},
+		"reserved units are removed":           {calls: []Call{reserveCall("a", 3, 1, 2, Held, "r1"), stockCall(Adjust, "x", -2, 5, 9, Done)}, wantViolation: "3 units of s are held at 9ms, and there are 1"},
+		"removed during a concurrent cancel":   {calls: []Call{reserveCall("a", 3, 1, 2, Held, "r1"), actionCall(Cancel, "a", "r1", 3, 6, Canceled), stockCall(Adjust, "x", -2, 4, 5, Done)}, final: finalStock(1, 0)},
+		"invalid response":                     {calls: []Call{stockCall(Adjust, "x", -2, 5, 9, Odd)}, wantViolation: "no answer"},
 	})
 }
 
 // TestNonLinearizableRestockIsDetected checks a history that has no linearization, although its totals are
 // possible. The reservation of b proves that the restock had taken effect, so c should not have been rejected.
-func TestNoOrderOfChangesIsNoticed(t *testing.T) {
+func TestNonLinearizableRestockIsDetected(t *testing.T) {
 	calls := []Call{
-		stock(Restock, "x", 2, 10, 40, Done),
-		reserve("b", 4, 11, 12, Held, "r2"),
-		reserve("c", 1, 20, 21, Short, ""),
+		stockCall(Restock, "x", 2, 10, 40, Done),
+		reserveCall("b", 4, 11, 12, Held, "r2"),
+		reserveCall("c", 1, 20, 21, Short, ""),
 	}
 	rules := Rules{Stock: map[string]int{"s": 3}}
 	if r := Check(calls, rules, nil); len(r.Violations) > 0 {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestParseAnswer(t *testing.T) {
+func TestParseResponse(t *testing.T) {
 	const reserved = `{"id":"r-1","status":"reserved","expires_at":"2026-01-01T00:00:01Z"}`
 	for _, c := range []struct {
 		kind   Kind
@@ -53,7 +53,7 @@ func TestParseAnswer(t *testing.T) {
 }
 
 // TestInvalidResponses checks that a response that the API does not allow is Invalid and has a short description.
-func TestOddAnswers(t *testing.T) {
+func TestInvalidResponses(t *testing.T) {
 	for _, c := range []struct {
 		kind   Kind
 		status int

@@ -12,8 +12,8 @@ import (
 
 // These constants are paths of the API.
 const (
-	reservations = "/v1/reservations"
-	actionsBatch = "/v1/actions/batch"
+	reservationsPath = "/v1/reservations"
+	actionsBatchPath = "/v1/actions/batch"
 )
 
 // Reserve reserves units of up to 32 SKUs atomically. Either every line is reserved, or none is.
@@ -25,24 +25,24 @@ const (
 //
 // Every error is an [*Error]. Common codes are [InsufficientStock], [BuyerLimitExceeded],
 // [QuantityLimitExceeded], [SaleNotOpen], [SKUPaused], [SKUNotFound] and [IdempotencyKeyReused].
-func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) (held *api.Reservation, err error) {
+func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) (reservation *api.Reservation, err error) {
 	if key == "" {
 		key = NewKey()
 	}
-	k := c.begin(ctx, "reserve", key)
-	defer k.end()
-	err = k.insist(func(k *call) (v verdict) {
+	k := c.newCall(ctx, "reserve", key)
+	defer k.cancel()
+	err = k.runWithRetries(func(k *call) (v attemptResult) {
 		if r.WaitMS > 0 { // A request that waits for units would delay its whole batch.
-			v, held = k.waitInLine(&r)
+			v, reservation = k.attemptWaitingReserve(&r)
 		} else {
-			v, held = c.reserves.do(k, api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: r})
+			v, reservation = c.reserveBatcher.submit(k, api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: r})
 		}
 		return v
 	})
 	if err != nil {
 		return nil, err
 	}
-	return held, nil
+	return reservation, nil
 }
 
 // JoinWaitlist adds a buyer to the waitlist of a SKU. It returns a reservation that has no units while its
@@ -58,24 +58,24 @@ func (c *Client) JoinWaitlist(ctx context.Context, key string, r api.WaitlistReq
 	if err != nil {
 		return nil, err
 	}
-	return alone[api.Reservation](ctx, c, "join waitlist", q)
+	return writeUnbatched[api.Reservation](ctx, c, "join waitlist", q)
 }
 
 // writeUnbatched sends a write that cannot be part of a batch, with retries, and returns the decoded response.
-func alone[T any](ctx context.Context, c *Client, op string, q *request) (*T, error) {
-	k := c.begin(ctx, op, q.key)
-	defer k.end()
-	k.patches = q.method == http.MethodPatch
-	return fetch[T](k, q)
+func writeUnbatched[T any](ctx context.Context, c *Client, op string, q *request) (*T, error) {
+	k := c.newCall(ctx, op, q.key)
+	defer k.cancel()
+	k.isPatch = q.method == http.MethodPatch
+	return sendAndDecode[T](k, q)
 }
 
 // sendAndDecode sends a request with retries, and returns the decoded response.
-func fetch[T any](k *call, q *request) (*T, error) {
+func sendAndDecode[T any](k *call, q *request) (*T, error) {
 	var document *T
-	err := k.insist(func(k *call) verdict {
-		q.timeout = k.left()
-		v, body := k.once(q)
-		if v.kind == done {
+	err := k.runWithRetries(func(k *call) attemptResult {
+		q.timeout = k.nextAttemptTimeout()
+		v, body := k.sendUnbatched(q)
+		if v.outcome == outcomeSucceeded {
 			document = decodeResponse[T](&v, body)
 		}
 		return v
@@ -115,14 +115,14 @@ type ReserveResult struct {
 //   - [SKUPaused], if the reservation has expired and a SKU is paused. You can try again after the SKU is
 //     resumed.
 func (c *Client) Confirm(ctx context.Context, id string, lines ...api.Line) (*api.Reservation, error) {
-	return c.act(ctx, api.Action{Op: api.ActionConfirm, ID: id, Lines: lines})
+	return c.performAction(ctx, api.Action{Op: api.ActionConfirm, ID: id, Lines: lines})
 }
 
 // ConfirmRevision is like [Client.Confirm], but fails with [PreconditionFailed] unless the reservation has
 // the given revision. Use it to sell exactly the cart that the buyer paid for. A reservation that was never
 // changed has revision 1. Revision 0 disables the check.
 func (c *Client) ConfirmRevision(ctx context.Context, id string, revision int64, lines ...api.Line) (*api.Reservation, error) {
-	return c.act(ctx, api.Action{Op: api.ActionConfirm, ID: id, Revision: revision, Lines: lines})
+	return c.performAction(ctx, api.Action{Op: api.ActionConfirm, ID: id, Revision: revision, Lines: lines})
 }
 
 // Cancel cancels a reservation and releases its units. Canceling an expired reservation prevents a late
@@ -130,18 +130,18 @@ func (c *Client) ConfirmRevision(ctx context.Context, id string, revision int64,
 //
 // Common error codes are [ReservationConfirmed] and [ReservationNotFound].
 func (c *Client) Cancel(ctx context.Context, id string) (*api.Reservation, error) {
-	return c.act(ctx, api.Action{Op: api.ActionCancel, ID: id})
+	return c.performAction(ctx, api.Action{Op: api.ActionCancel, ID: id})
 }
 
 // CancelKey is like [Client.Cancel], but identifies the reservation by the idempotency key that created it.
 // Use it if you never received the reservation's ID. Pass the buyerID of the original request, or "" if it
 // had none.
 func (c *Client) CancelKey(ctx context.Context, key, buyerID string) (*api.Reservation, error) {
-	q, err := newPost(reservations+"/cancel", "", &api.CancelKeyRequest{IdempotencyKey: key, BuyerID: buyerID})
+	q, err := newPost(reservationsPath+"/cancel", "", &api.CancelKeyRequest{IdempotencyKey: key, BuyerID: buyerID})
 	if err != nil {
 		return nil, err
 	}
-	return alone[api.Reservation](ctx, c, "cancel", q)
+	return writeUnbatched[api.Reservation](ctx, c, "cancel", q)
 }
 
 // Extend extends a reservation so that it expires ttl from now. The ttl is truncated to whole seconds.
@@ -150,7 +150,7 @@ func (c *Client) CancelKey(ctx context.Context, key, buyerID string) (*api.Reser
 // Common error codes are [ReservationCanceled], [ReservationConfirmed], [ReservationExpired] and
 // [ReservationNotFound].
 func (c *Client) Extend(ctx context.Context, id string, ttl time.Duration) (*api.Reservation, error) {
-	return c.act(ctx, api.Action{Op: api.ActionExtend, ID: id, TTLSeconds: int64(ttl / time.Second)})
+	return c.performAction(ctx, api.Action{Op: api.ActionExtend, ID: id, TTLSeconds: int64(ttl / time.Second)})
 }
 
 // Change changes the lines, buyer, reference or TTL of an open reservation. Units that stay in the cart
@@ -167,7 +167,7 @@ func (c *Client) Change(ctx context.Context, key, id string, revision int64, r a
 	if key == "" {
 		key = NewKey()
 	}
-	return c.act(ctx, api.Action{
+	return c.performAction(ctx, api.Action{
 		Op: api.ActionChange, ID: id, Lines: r.Lines, BuyerID: r.BuyerID, Reference: r.Reference, TTLSeconds: r.TTLSeconds,
 		Revision: revision, IdempotencyKey: key,
 	})
@@ -182,7 +182,7 @@ func (c *Client) Exchange(ctx context.Context, key, id string, r api.ExchangeReq
 	if key == "" {
 		key = NewKey()
 	}
-	return c.act(ctx, api.Action{Op: api.ActionExchange, ID: id, Lines: r.Lines, InsteadOf: r.InsteadOf, IdempotencyKey: key})
+	return c.performAction(ctx, api.Action{Op: api.ActionExchange, ID: id, Lines: r.Lines, InsteadOf: r.InsteadOf, IdempotencyKey: key})
 }
 
 // Return makes sold units of a confirmed reservation available again. It returns the given lines, or all
@@ -205,7 +205,7 @@ func (c *Client) ReturnFrom(ctx context.Context, key, id, buyerID string, lines 
 	if key == "" {
 		key = NewKey()
 	}
-	return c.act(ctx, api.Action{Op: api.ActionReturn, ID: id, Lines: lines, BuyerID: buyerID, IdempotencyKey: key})
+	return c.performAction(ctx, api.Action{Op: api.ActionReturn, ID: id, Lines: lines, BuyerID: buyerID, IdempotencyKey: key})
 }
 
 // ReturnAs is like [Client.Return], but accepts all options of an [api.ReturnRequest]. Use it to write off
@@ -215,7 +215,7 @@ func (c *Client) ReturnAs(ctx context.Context, key, id string, r api.ReturnReque
 	if key == "" {
 		key = NewKey()
 	}
-	return c.act(ctx, api.Action{
+	return c.performAction(ctx, api.Action{
 		Op:             api.ActionReturn,
 		ID:             id,
 		Lines:          r.Lines,
@@ -242,15 +242,15 @@ func (c *Client) ShipAs(ctx context.Context, key, id string, r api.ShipRequest) 
 	if key == "" && len(r.Lines) > 0 {
 		key = NewKey()
 	}
-	return c.act(ctx, api.Action{Op: api.ActionShip, ID: id, Lines: r.Lines, IdempotencyKey: key, HappenedAt: r.HappenedAt})
+	return c.performAction(ctx, api.Action{Op: api.ActionShip, ID: id, Lines: r.Lines, IdempotencyKey: key, HappenedAt: r.HappenedAt})
 }
 
 // performAction sends an action on a reservation through the batcher, with retries.
-func (c *Client) act(ctx context.Context, a api.Action) (r *api.Reservation, err error) {
-	k := c.begin(ctx, string(a.Op), a.IdempotencyKey)
-	defer k.end()
-	err = k.insist(func(k *call) (v verdict) {
-		v, r = c.actions.do(k, a)
+func (c *Client) performAction(ctx context.Context, a api.Action) (r *api.Reservation, err error) {
+	k := c.newCall(ctx, string(a.Op), a.IdempotencyKey)
+	defer k.cancel()
+	err = k.runWithRetries(func(k *call) (v attemptResult) {
+		v, r = c.actionBatcher.submit(k, a)
 		return v
 	})
 	if err != nil {
@@ -263,22 +263,22 @@ func (c *Client) act(ctx context.Context, a api.Action) (r *api.Reservation, err
 // write that was acknowledged before the call. It fails with [ReservationNotFound] if the reservation does
 // not exist or has been purged.
 func (c *Client) Reservation(ctx context.Context, id string) (*api.Reservation, error) {
-	return get[api.Reservation](ctx, c, "reservation", reservations+"/"+url.PathEscape(id))
+	return get[api.Reservation](ctx, c, "reservation", reservationsPath+"/"+url.PathEscape(id))
 }
 
 // Availability returns whether a SKU is on sale and how many units are available. The result can be slightly
 // stale, and its AsOf field reports when it was read. It fails with [SKUNotFound] if the SKU does not exist.
 func (c *Client) Availability(ctx context.Context, sku string) (*api.Availability, error) {
-	return get[api.Availability](ctx, c, "availability", availability(sku))
+	return get[api.Availability](ctx, c, "availability", availabilityPath(sku))
 }
 
 // StrongAvailability is like [Client.Availability], but reflects every write that was acknowledged before the
 // call. It is more expensive, because it queries every shard.
 func (c *Client) StrongAvailability(ctx context.Context, sku string) (*api.Availability, error) {
-	return get[api.Availability](ctx, c, "availability", availability(sku)+"?consistency=strong")
+	return get[api.Availability](ctx, c, "availability", availabilityPath(sku)+"?consistency=strong")
 }
 
-func availability(sku string) string { return skuPath(sku) + "/availability" }
+func availabilityPath(sku string) string { return skuPath(sku) + "/availability" }
 
 // PurchaseToken issues a purchase token for a visitor whom your waiting room admits. The token permits one
 // reservation of the SKU by the given buyer. If buyerID is empty, the reservation must have no buyer ID
@@ -290,7 +290,7 @@ func (c *Client) PurchaseToken(ctx context.Context, sku, buyerID string) (*api.P
 	if err != nil {
 		return nil, err
 	}
-	return read[api.PurchaseToken](ctx, c, "purchase token", r)
+	return sendRead[api.PurchaseToken](ctx, c, "purchase token", r)
 }
 
 // Admission returns how many visitors a waiting room can admit to the sale of a SKU. It fails with
@@ -300,16 +300,16 @@ func (c *Client) Admission(ctx context.Context, sku string) (*api.Admission, err
 }
 
 func get[T any](ctx context.Context, c *Client, op, path string) (*T, error) {
-	return read[T](ctx, c, op, &request{method: http.MethodGet, path: path})
+	return sendRead[T](ctx, c, op, &request{method: http.MethodGet, path: path})
 }
 
 // sendRead sends a request that changes nothing, with retries. On an error it returns an empty document, because
 // callers may rely on a result that is never nil.
-func read[T any](ctx context.Context, c *Client, op string, r *request) (*T, error) {
-	k := c.begin(ctx, op, "")
-	defer k.end()
-	k.reads = true
-	document, err := fetch[T](k, r)
+func sendRead[T any](ctx context.Context, c *Client, op string, r *request) (*T, error) {
+	k := c.newCall(ctx, op, "")
+	defer k.cancel()
+	k.isRead = true
+	document, err := sendAndDecode[T](k, r)
 	if err != nil {
 		return new(T), err
 	}
@@ -317,33 +317,33 @@ func read[T any](ctx context.Context, c *Client, op string, r *request) (*T, err
 }
 
 // attemptWaitingReserve makes one attempt of a reserve request that may wait for units.
-func (k *call) waitInLine(r *api.ReserveRequest) (verdict, *api.Reservation) {
-	q, err := newPost(reservations, k.key, r)
+func (k *call) attemptWaitingReserve(r *api.ReserveRequest) (attemptResult, *api.Reservation) {
+	q, err := newPost(reservationsPath, k.key, r)
 	if err != nil {
-		return verdict{kind: hopeless, err: err}, nil
+		return attemptResult{outcome: outcomeUnsendable, err: err}, nil
 	}
-	q.timeout = min(time.Until(k.deadline), k.c.attemptTimeout+time.Duration(r.WaitMS)*time.Millisecond, longestTimeout)
-	v, body := k.once(q)
-	var held *api.Reservation
-	if v.kind == done {
-		held = decodeResponse[api.Reservation](&v, body)
+	q.timeout = min(time.Until(k.deadline), k.client.attemptTimeout+time.Duration(r.WaitMS)*time.Millisecond, maxRequestTimeout)
+	v, body := k.sendUnbatched(q)
+	var reservation *api.Reservation
+	if v.outcome == outcomeSucceeded {
+		reservation = decodeResponse[api.Reservation](&v, body)
 	}
-	return v, held
+	return v, reservation
 }
 
-type reserveLane struct{}
+type reserveRequestBuilder struct{}
 
-func (reserveLane) single(it api.ReserveBatchItem) (*request, error) {
-	return newPost(reservations, it.IdempotencyKey, &it.ReserveRequest)
+func (reserveRequestBuilder) singleRequest(item api.ReserveBatchItem) (*request, error) {
+	return newPost(reservationsPath, item.IdempotencyKey, &item.ReserveRequest)
 }
 
-func (reserveLane) batch(items []api.ReserveBatchItem) (*request, error) {
-	return newPost(reservations+"/batch", "", &api.ReserveBatchRequest{Reservations: items})
+func (reserveRequestBuilder) batchRequest(items []api.ReserveBatchItem) (*request, error) {
+	return newPost(reservationsPath+"/batch", "", &api.ReserveBatchRequest{Reservations: items})
 }
 
-type actionLane struct{}
+type actionRequestBuilder struct{}
 
-func (actionLane) single(a api.Action) (*request, error) {
+func (actionRequestBuilder) singleRequest(a api.Action) (*request, error) {
 	var document any
 	switch {
 	case a.Op == api.ActionExtend:
@@ -361,13 +361,13 @@ func (actionLane) single(a api.Action) (*request, error) {
 	case len(a.Lines) > 0:
 		document = &api.ConfirmRequest{Lines: a.Lines}
 	}
-	r, err := newPost(reservations+"/"+url.PathEscape(a.ID)+"/"+string(a.Op), a.IdempotencyKey, document)
+	r, err := newPost(reservationsPath+"/"+url.PathEscape(a.ID)+"/"+string(a.Op), a.IdempotencyKey, document)
 	if err == nil {
 		r.ifMatch = a.Revision
 	}
 	return r, err
 }
 
-func (actionLane) batch(actions []api.Action) (*request, error) {
-	return newPost(actionsBatch, "", &api.ActionsRequest{Actions: actions})
+func (actionRequestBuilder) batchRequest(actions []api.Action) (*request, error) {
+	return newPost(actionsBatchPath, "", &api.ActionsRequest{Actions: actions})
 }

@@ -15,8 +15,8 @@ import (
 func TestArrivals(t *testing.T) {
 	all := func(s schedule) (due []time.Duration) {
 		for a, ok := s.next(0); ok; a, ok = s.next(0) {
-			if a.n != int64(len(due)) {
-				t.Fatalf("arrival %d has the sequence number %d, want its index", len(due), a.n)
+			if a.sequence != int64(len(due)) {
+				t.Fatalf("arrival %d has the sequence number %d, want its index", len(due), a.sequence)
 			}
 			due = append(due, a.due)
 		}
@@ -38,7 +38,7 @@ func TestArrivals(t *testing.T) {
 	if spread := math.Sqrt(squares/n-mean*mean) / mean; math.Abs(mean*10_000-1) > 0.02 || math.Abs(spread-1) > 0.03 {
 		t.Errorf("got %d gaps with a mean of %.6f s and a relative spread of %.3f, want 0.0001 s and 1", len(poisson), mean, spread)
 	}
-	rising := all(newOpenLoop(random, Constant, 12_200, 10*time.Second, opening))
+	rising := all(newOpenLoop(random, Constant, 12_200, 10*time.Second, saleOpeningProfile))
 	part := func(from, to time.Duration) (n int) {
 		for _, at := range rising {
 			if from <= at && at < to {
@@ -50,13 +50,13 @@ func TestArrivals(t *testing.T) {
 	if before, after := part(0, time.Second), part(5*time.Second, 6*time.Second); before < 99 || before > 101 || after < 12_190 || after > 12_210 {
 		t.Errorf("got %d requests per second before the sale opens and %d after, want 100 and 12,200", before, after)
 	}
-	if long := time.Minute; opening(long/5, long) > 0.01 || opening(long/5+time.Second/2, long) < 0.4 || opening(long/5+time.Second, long) != 1 {
+	if long := time.Minute; saleOpeningProfile(long/5, long) > 0.01 || saleOpeningProfile(long/5+time.Second/2, long) < 0.4 || saleOpeningProfile(long/5+time.Second, long) != 1 {
 		t.Error("the rate does not rise within a second")
 	}
-	if want := expected(12_200, 10*time.Second, opening); math.Abs(float64(len(rising))-want) > 2 {
+	if want := expectedRequests(12_200, 10*time.Second, saleOpeningProfile); math.Abs(float64(len(rising))-want) > 2 {
 		t.Errorf("got %d requests with a rising rate, want %.0f", len(rising), want)
 	}
-	c := &closedLoop{ends: time.Second}
+	c := &closedLoop{duration: time.Second}
 	if a, ok := c.next(time.Millisecond); !ok || a.due != time.Millisecond {
 		t.Error("a closed loop returned no arrival at the current time, want one")
 	}
@@ -66,10 +66,10 @@ func TestArrivals(t *testing.T) {
 }
 
 // TestRequestEncoding checks that the driver's hand-written JSON decodes into the API's types.
-func TestBodies(t *testing.T) {
+func TestRequestEncoding(t *testing.T) {
 	var c conn
 	cart := []api.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 2}}
-	c.writeBatch(2, func(i int) (string, []api.Line) { return []string{"k-1", ""}[i], cart[:i+1] }, time.Minute)
+	c.encodeBatch(2, func(i int) (string, []api.Line) { return []string{"k-1", ""}[i], cart[:i+1] }, time.Minute)
 	var got api.ReserveBatchRequest
 	if err := json.Unmarshal(c.body, &got); err != nil {
 		t.Fatalf("cannot decode the batch %s: %v", c.body, err)
@@ -81,9 +81,9 @@ func TestBodies(t *testing.T) {
 }
 
 // TestParseBatchOutcomes checks the outcomes of valid and invalid batch responses.
-func TestReadItems(t *testing.T) {
+func TestParseBatchOutcomes(t *testing.T) {
 	reserved := api.BatchResult{Status: 201, Reservation: &api.Reservation{ID: "r", Status: "reserved", Reference: `{"status":409`}}
-	answer := func(rs ...api.BatchResult) []byte {
+	responseBody := func(rs ...api.BatchResult) []byte {
 		b, err := json.Marshal(api.BatchAnswer{Results: rs})
 		if err != nil {
 			t.Fatal(err)
@@ -94,48 +94,48 @@ func TestReadItems(t *testing.T) {
 		return api.BatchResult{Status: status, Problem: &api.Problem{Type: "/problems/x", Status: status, Code: code}}
 	}
 	var c conn
-	got := c.readItems(answer(reserved, refused(409, "insufficient-stock"), refused(409, "sku-paused"), refused(503, "overloaded"), refused(504, "outcome-unknown")), 5)
-	if want := []Outcome{Accepted, SoldOut, Rejected, NotDone, Unknown}; !slices.Equal(got.items, want) {
-		t.Errorf("got the outcomes %v, want %v", got.items, want)
+	got := c.parseBatchOutcomes(responseBody(reserved, refused(409, "insufficient-stock"), refused(409, "sku-paused"), refused(503, "overloaded"), refused(504, "outcome-unknown")), 5)
+	if want := []Outcome{Accepted, SoldOut, Rejected, NotDone, Unknown}; !slices.Equal(got.outcomes, want) {
+		t.Errorf("got the outcomes %v, want %v", got.outcomes, want)
 	}
-	for _, body := range [][]byte{nil, []byte(`{"results":[]}`), answer(reserved), []byte(`{"results":[{"status":`), []byte(`{"status":x}{"status":201`)} {
-		if got := c.readItems(body, 2); !slices.Equal(got.items, []Outcome{Unknown, Unknown}) {
-			t.Errorf("parsing %s returned %v, want two unknown outcomes", body, got.items)
+	for _, body := range [][]byte{nil, []byte(`{"results":[]}`), responseBody(reserved), []byte(`{"results":[{"status":`), []byte(`{"status":x}{"status":201`)} {
+		if got := c.parseBatchOutcomes(body, 2); !slices.Equal(got.outcomes, []Outcome{Unknown, Unknown}) {
+			t.Errorf("parsing %s returned %v, want two unknown outcomes", body, got.outcomes)
 		}
 	}
 }
 
 // TestProofComparesAccountWithAudit checks each discrepancy that the stock verification can find in one SKU.
-func TestProofAdds(t *testing.T) {
+func TestProofComparesAccountWithAudit(t *testing.T) {
 	now := time.Now()
 	for _, row := range []struct {
 		name  string
-		books func(a *account)
+		books func(a *skuAccount)
 		sums  api.Sums
 		want  Proof
 	}{
-		{"right", func(a *account) { a.accepted.Store(7); a.released.Store(2); a.confirmed.Store(1) },
+		{"right", func(a *skuAccount) { a.accepted.Store(7); a.released.Store(2); a.confirmed.Store(1) },
 			api.Sums{OnHand: 10, Available: 5, Reserved: 4, Committed: 1}, Proof{OnHand: 10, Sold: 5}},
-		{"over", func(a *account) { a.accepted.Store(11) }, api.Sums{OnHand: 10, Reserved: 11}, Proof{OnHand: 10, Sold: 11, Over: 1}},
-		{"lost", func(a *account) { a.accepted.Store(5) }, api.Sums{OnHand: 10, Available: 6, Reserved: 4}, Proof{OnHand: 10, Sold: 4, Lost: 1}},
-		{"a lost confirmation", func(a *account) { a.accepted.Store(5); a.confirmed.Store(3) },
+		{"over", func(a *skuAccount) { a.accepted.Store(11) }, api.Sums{OnHand: 10, Reserved: 11}, Proof{OnHand: 10, Sold: 11, Over: 1}},
+		{"lost", func(a *skuAccount) { a.accepted.Store(5) }, api.Sums{OnHand: 10, Available: 6, Reserved: 4}, Proof{OnHand: 10, Sold: 4, Lost: 1}},
+		{"a lost confirmation", func(a *skuAccount) { a.accepted.Store(5); a.confirmed.Store(3) },
 			api.Sums{OnHand: 10, Available: 5, Reserved: 3, Committed: 2}, Proof{OnHand: 10, Sold: 5, Lost: 1}},
-		{"reserved without a successful response", func(a *account) { a.accepted.Store(3) }, api.Sums{OnHand: 10, Available: 6, Reserved: 4}, Proof{OnHand: 10, Sold: 4, Duplicates: 1}},
-		{"unknown, done", func(a *account) { a.accepted.Store(3); a.unsure.Store(1) },
+		{"reserved without a successful response", func(a *skuAccount) { a.accepted.Store(3) }, api.Sums{OnHand: 10, Available: 6, Reserved: 4}, Proof{OnHand: 10, Sold: 4, Duplicates: 1}},
+		{"unknown, done", func(a *skuAccount) { a.accepted.Store(3); a.unknownReserves.Store(1) },
 			api.Sums{OnHand: 10, Available: 6, Reserved: 4}, Proof{OnHand: 10, Sold: 4, Unknown: 1}},
-		{"unknown, not done", func(a *account) { a.accepted.Store(3); a.unsure.Store(1) },
+		{"unknown, not done", func(a *skuAccount) { a.accepted.Store(3); a.unknownReserves.Store(1) },
 			api.Sums{OnHand: 10, Available: 7, Reserved: 3}, Proof{OnHand: 10, Sold: 3, Unknown: 1}},
-		{"a cancellation that may be done", func(a *account) { a.accepted.Store(3); a.unsureOff.Store(1) },
+		{"a cancellation that may be done", func(a *skuAccount) { a.accepted.Store(3); a.unknownFollowUps.Store(1) },
 			api.Sums{OnHand: 10, Available: 8, Reserved: 2}, Proof{OnHand: 10, Sold: 2, Unknown: 1}},
-		{"stranded", func(a *account) { a.accepted.Store(8); a.wasRefused(now) },
+		{"stranded", func(a *skuAccount) { a.accepted.Store(8); a.recordSoldOut(now) },
 			api.Sums{OnHand: 10, Available: 2, Reserved: 8}, Proof{OnHand: 10, Sold: 8, Stranded: 2}},
-		{"available, but released after the last rejection", func(a *account) { a.accepted.Store(8); a.wasRefused(now); a.cameBack(now.Add(1)) },
+		{"available, but released after the last rejection", func(a *skuAccount) { a.accepted.Store(8); a.recordSoldOut(now); a.recordUnitsAdded(now.Add(1)) },
 			api.Sums{OnHand: 10, Available: 2, Reserved: 8}, Proof{OnHand: 10, Sold: 8}},
 	} {
-		var a account
+		var a skuAccount
 		row.books(&a)
 		var p Proof
-		p.add(&a, &api.Audit{SKU: "s", Balanced: true, Sums: row.sums})
+		p.addSKU(&a, &api.Audit{SKU: "s", Balanced: true, Sums: row.sums})
 		holds := row.want.Over+row.want.Lost+row.want.Duplicates+row.want.Stranded == 0
 		if p.Over != row.want.Over || p.Lost != row.want.Lost || p.Duplicates != row.want.Duplicates || p.Stranded != row.want.Stranded ||
 			p.Sold != row.want.Sold || p.OnHand != row.want.OnHand || p.Unknown != row.want.Unknown || p.Holds() != holds {
@@ -145,14 +145,14 @@ func TestProofAdds(t *testing.T) {
 }
 
 // TestLatencyStatistics checks the percentiles and the distribution curve of known latencies.
-func TestFigures(t *testing.T) {
+func TestLatencyStatistics(t *testing.T) {
 	r := newRecorder()
 	for i := 1; i <= 1000; i++ {
-		r.record(i, reserving, Accepted, time.Duration(i)*time.Millisecond, 1)
+		r.record(i, opReserve, Accepted, time.Duration(i)*time.Millisecond, 1)
 	}
-	r.record(0, reserving, SoldOut, time.Hour, 3)
-	set := r.turn()
-	all := operationsOf(set)
+	r.record(0, opReserve, SoldOut, time.Hour, 3)
+	set := r.drain()
+	all := summarizeOperations(set)
 	l := all[0].Outcomes[0]
 	near := func(got, want float64) bool { return math.Abs(got-want) <= want/500 }
 	if l.Count != 1000 || !near(l.P50, 500) || !near(l.P90, 900) || !near(l.P99, 990) || !near(l.P999, 999) || !near(l.Max, 1000) || !near(l.Min, 1) || !near(l.Mean, 500.5) {
@@ -164,22 +164,22 @@ func TestFigures(t *testing.T) {
 	if o := all[0].Outcomes[1]; o.Outcome != "sold_out" || o.Count != 3 || o.Max > 60_100 || o.Max < 60_000 {
 		t.Errorf("got %+v, want 3 sold-out requests with their latency capped at a minute", o)
 	}
-	if again := r.turn(); again.reserved(Accepted) != 0 {
+	if again := r.drain(); again.reserveCount(Accepted) != 0 {
 		t.Error("the second drain returned the samples of the first, want none")
 	}
-	w := windowOf(set, time.Second, time.Second)
+	w := summarizeWindow(set, time.Second, time.Second)
 	if w.Outcomes["accepted"] != 1000 || w.Outcomes["sold_out"] != 3 || len(w.Outcomes) != 2 || !near(w.P99, 990) {
 		t.Errorf("got the window %+v, want 1,000 accepted, 3 sold out and a p99 of 990 ms", w)
 	}
 }
 
 // TestDriverDetectsBottleneck checks the thresholds for CPU usage and for wake-up delay.
-func TestDriverSaysWhenItIsTheLimit(t *testing.T) {
+func TestDriverDetectsBottleneck(t *testing.T) {
 	for _, row := range []struct {
 		d       Driver
 		limited bool
 	}{{Driver{CPU: 1, CPUs: 2, WakeP99: 0.2}, false}, {Driver{CPU: 1.9, CPUs: 2}, true}, {Driver{CPU: 0.1, CPUs: 2, WakeP99: 6}, true}} {
-		row.d.judge()
+		row.d.detectBottleneck()
 		if (row.d.Limit != "") != row.limited {
 			t.Errorf("got %+v, want a bottleneck: %v", row.d, row.limited)
 		}

@@ -24,8 +24,8 @@ type Answer struct {
 
 // These maps convert the API's reservation statuses and error codes to outcomes.
 var (
-	statuses = map[string]Outcome{"reserved": Held, "confirmed": Sold, "canceled": Canceled, "expired": Expired}
-	codes    = map[string]Outcome{
+	outcomeByStatus    = map[string]Outcome{"reserved": Held, "confirmed": Sold, "canceled": Canceled, "expired": Expired}
+	outcomeByErrorCode = map[string]Outcome{
 		"insufficient-stock": Short, "reservation-not-found": NotFound, "reservation-not-confirmed": NotSold,
 		"reservation-expired": Expired, "reservation-canceled": Canceled, "reservation-confirmed": Sold,
 	}
@@ -33,7 +33,7 @@ var (
 
 // successOutcomes lists the outcomes that a successful call of each kind can have. A retried reserve request gets
 // its original response. A confirm request may be retried after all units were returned.
-var successes = map[Kind][]Outcome{
+var successOutcomes = map[Kind][]Outcome{
 	Reserve: {Held},
 	Confirm: {Sold, Returned},
 	Cancel:  {Canceled, Expired},
@@ -51,23 +51,23 @@ func ParseAnswer(kind Kind, status int, body []byte) Answer {
 	case status == http.StatusServiceUnavailable, status == http.StatusTooManyRequests:
 		return Answer{Outcome: NotDone}
 	case status == http.StatusInternalServerError:
-		return odd(status, body)
+		return invalidResponse(status, body)
 	case status == 0, status > http.StatusInternalServerError:
 		return Answer{Outcome: Unknown}
 	case status >= http.StatusBadRequest:
 		return parseProblem(body)
 	case status < http.StatusOK, status >= http.StatusMultipleChoices:
-		return odd(status, body)
+		return invalidResponse(status, body)
 	case !json.Valid(body):
 		return Answer{Outcome: Unknown} // The body was truncated.
 	case kind == Restock, kind == Adjust, kind == Count:
-		return parseStock(status, body)
+		return parseStockChange(status, body)
 	}
 	return parseReservation(kind, status, body)
 }
 
 // invalidResponse describes a response that Stockade must never send.
-func odd(status int, body []byte) Answer {
+func invalidResponse(status int, body []byte) Answer {
 	return Answer{Outcome: Odd, Code: fmt.Sprintf("%d %.200q", status, body)}
 }
 
@@ -86,10 +86,10 @@ func parseReservation(kind Kind, status int, body []byte) Answer {
 		ExpiresAt time.Time `json:"expires_at"`
 	}
 	if err := json.Unmarshal(body, &document); err != nil {
-		return odd(status, body)
+		return invalidResponse(status, body)
 	}
 	a := Answer{
-		Outcome: statuses[document.Status],
+		Outcome: outcomeByStatus[document.Status],
 		ID:      document.ID,
 		Lacks:   len(document.Lacking) > 0,
 		Expires: document.ExpiresAt,
@@ -103,19 +103,19 @@ func parseReservation(kind Kind, status int, body []byte) Answer {
 	if a.Outcome == Sold && len(document.Lines) > 0 && a.Has == 0 {
 		a.Outcome = Returned
 	}
-	if a.ID == "" || !slices.Contains(successes[kind], a.Outcome) {
-		return odd(status, body)
+	if a.ID == "" || !slices.Contains(successOutcomes[kind], a.Outcome) {
+		return invalidResponse(status, body)
 	}
 	return a
 }
 
 // parseStockChange parses the successful response to a stock change, which must contain the SKU.
-func parseStock(status int, body []byte) Answer {
+func parseStockChange(status int, body []byte) Answer {
 	var document struct {
 		SKU string `json:"sku"`
 	}
 	if err := json.Unmarshal(body, &document); err != nil || document.SKU == "" {
-		return odd(status, body)
+		return invalidResponse(status, body)
 	}
 	return Answer{Outcome: Done}
 }
@@ -127,7 +127,7 @@ func parseProblem(body []byte) (a Answer) {
 	}
 	_ = json.Unmarshal(body, &document) // A rejection without a code is not checked.
 	a.Code = document.Code
-	a.Outcome = codes[a.Code]
+	a.Outcome = outcomeByErrorCode[a.Code]
 	if a.Outcome == "" {
 		a.Outcome = Refused
 	}

@@ -14,9 +14,9 @@ import (
 // fakeServer implements a small part of the API, for the examples.
 type fakeServer struct {
 	*httptest.Server
-	mu    sync.Mutex
-	stock map[string]int64
-	reservations  map[string]*api.Reservation // by idempotency key and by ID
+	mu           sync.Mutex
+	stock        map[string]int64
+	reservations map[string]*api.Reservation // by idempotency key and by ID
 }
 
 func newFakeServer(stock map[string]int64) *fakeServer {

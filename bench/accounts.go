@@ -1,0 +1,124 @@
+package bench
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// stockAccounts tracks the units of each SKU from the responses alone, so that the run can compare them with the
+// cluster's stock at the end. It is safe for concurrent use.
+type stockAccounts struct {
+	skus []skuAccount
+
+	acceptedRetries atomic.Int64 // The number of deliberate retries that were accepted.
+	duplicates      atomic.Int64 // The number of those retries that returned a different reservation.
+	lastExpiryNanos atomic.Int64 // The latest expiry of an abandoned reservation, in Unix nanoseconds.
+}
+
+// skuAccount counts the units of one SKU by the responses that the driver received.
+type skuAccount struct {
+	accepted         atomic.Int64
+	confirmed        atomic.Int64
+	released         atomic.Int64 // Units that were canceled or left to expire.
+	unknownReserves  atomic.Int64 // Units of reserve requests with an unknown outcome.
+	unknownFollowUps atomic.Int64 // Units of cancels and confirms with an unknown outcome.
+
+	mu            sync.Mutex
+	unitsAddedAt  time.Time // The latest time at which units may have become available.
+	lastSoldOutAt time.Time // When the last request that was rejected as sold out was sent.
+}
+
+func newStockAccounts(skus int) *stockAccounts { return &stockAccounts{skus: make([]skuAccount, skus)} }
+
+// recordReserve records the outcome of a request for one unit of each of the SKUs.
+func (b *stockAccounts) recordReserve(skus []int, o Outcome, sent time.Time) {
+	for _, s := range skus {
+		a := &b.skus[s]
+		switch o {
+		case Accepted:
+			a.accepted.Add(1)
+		case Unknown:
+			a.unknownReserves.Add(1)
+		case SoldOut:
+			if len(skus) == 1 { // For a cart, the driver does not know which SKU is sold out.
+				a.recordSoldOut(sent)
+			}
+		}
+	}
+}
+
+func (a *skuAccount) recordSoldOut(sent time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if sent.After(a.lastSoldOutAt) {
+		a.lastSoldOutAt = sent
+	}
+}
+
+// recordUnitsAdded records that units may have become available at or before the given time.
+func (a *skuAccount) recordUnitsAdded(at time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if at.After(a.unitsAddedAt) {
+		a.unitsAddedAt = at
+	}
+}
+
+// rejectedAfterUnitsAdded reports whether a request was rejected as sold out although it was sent after the last
+// units became available.
+func (a *skuAccount) rejectedAfterUnitsAdded() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.lastSoldOutAt.After(a.unitsAddedAt)
+}
+
+// recordAbandoned records a reservation that is left to expire, and whose units will be available by the given
+// time.
+func (b *stockAccounts) recordAbandoned(skus []int, expiresBy time.Time) {
+	for _, s := range skus {
+		b.skus[s].released.Add(1)
+		b.skus[s].recordUnitsAdded(expiresBy)
+	}
+	for at := expiresBy.UnixNano(); ; {
+		last := b.lastExpiryNanos.Load()
+		if last >= at || b.lastExpiryNanos.CompareAndSwap(last, at) {
+			return
+		}
+	}
+}
+
+// recordFollowUp records the outcome of a confirm or cancel request.
+func (b *stockAccounts) recordFollowUp(f followUp, o Outcome) {
+	for _, s := range f.skus {
+		a := &b.skus[s]
+		switch {
+		case o == Accepted && f.action == Confirm:
+			a.confirmed.Add(1)
+		case o == Accepted:
+			a.released.Add(1)
+			a.recordUnitsAdded(time.Now())
+		case o == Unknown:
+			a.unknownFollowUps.Add(1)
+			a.recordUnitsAdded(time.Now())
+		}
+	}
+}
+
+// recordRestock records that all SKUs were restocked.
+func (b *stockAccounts) recordRestock(at time.Time) {
+	for s := range b.skus {
+		b.skus[s].recordUnitsAdded(at)
+	}
+}
+
+// recordRetry records the outcome of a deliberate retry, and whether it returned a different reservation.
+func (b *stockAccounts) recordRetry(o Outcome, differentID bool) {
+	if o != Accepted {
+		return
+	}
+	b.acceptedRetries.Add(1)
+	if differentID {
+		b.duplicates.Add(1)
+	}
+}

@@ -1,0 +1,202 @@
+package bench
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"stockade/router/api"
+)
+
+// adminClient is a client of the cluster's admin port. It creates the SKUs of a run and reconciles their stock.
+type adminClient struct {
+	baseURL string
+	token   string // The API token, which may be empty.
+	http    *http.Client
+}
+
+const (
+	adminTimeout          = 30 * time.Second
+	adminConcurrency      = 16       // concurrent requests, for runs with many SKUs
+	maxAdminResponseBytes = 16 << 20 // the limit on the size of a response body
+	maxSKUsPerImport      = 1000     // SKUs per import request
+	// finalTimeoutPerSKU is how much each SKU adds to finalTimeout.
+	finalTimeoutPerSKU = 10 * time.Millisecond
+)
+
+// finalTimeout returns the time limit for a pass over all SKUs at the end of a run. Such a pass also runs after an
+// interruption.
+func finalTimeout(skus int) time.Duration {
+	return adminTimeout + time.Duration(skus)*finalTimeoutPerSKU
+}
+
+func newAdminClient(c *Config) *adminClient {
+	transport := &http.Transport{MaxIdleConnsPerHost: adminConcurrency, TLSClientConfig: c.TLS}
+	return &adminClient{baseURL: c.Ops, token: c.Token, http: &http.Client{Timeout: adminTimeout, Transport: transport}}
+}
+
+func (o *adminClient) close() { o.http.CloseIdleConnections() }
+
+// getCluster returns the status of the cluster.
+func (o *adminClient) getCluster(ctx context.Context) (c api.Cluster, err error) {
+	return c, o.do(ctx, adminRequest{method: http.MethodGet, path: "/v1/cluster", result: &c})
+}
+
+// createSKUs creates SKUs whose sale ends at the given time. It imports them in bulk, because creating 20,000 SKUs
+// individually takes minutes.
+func (o *adminClient) createSKUs(ctx context.Context, skus []string, units int64, end time.Time) error {
+	for part := range slices.Chunk(skus, maxSKUsPerImport) {
+		rows := csvBody("sku,on_hand,sale_ends_at\n")
+		for _, sku := range part {
+			rows = fmt.Appendf(rows, "%s,%d,%s\n", sku, units, end.UTC().Format(time.RFC3339))
+		}
+		responseBody, err := o.send(ctx, adminRequest{method: http.MethodPost, path: "/v1/skus/import", body: rows})
+		if err != nil {
+			return fmt.Errorf("import: %w", err)
+		}
+		for results := json.NewDecoder(bytes.NewReader(responseBody)); results.More(); {
+			var r api.ImportResult
+			if err := results.Decode(&r); err != nil {
+				return fmt.Errorf("import: %w", err)
+			}
+			if r.Problem != nil {
+				return fmt.Errorf("create %s: %d %s %s", r.SKU, r.Status, r.Problem.Code, r.Problem.Detail)
+			}
+		}
+	}
+	return nil
+}
+
+// restock adds units to the SKUs of a run. It is idempotent.
+func (o *adminClient) restock(ctx context.Context, skus []string, units int64, key string) error {
+	return forEachParallel(len(skus), func(i int) error {
+		return o.do(ctx, adminRequest{
+			method: http.MethodPost,
+			path:   skuPath(skus[i], "/restock"),
+			key:    key,
+			body:   api.RestockRequest{Quantity: units, Reference: "benchmark"},
+		})
+	})
+}
+
+// removeUnsoldStock removes the available units of the SKUs, which would otherwise dwarf the real stock in the
+// cluster's totals. It ignores errors, which leave the stock in place.
+func (o *adminClient) removeUnsoldStock(skus []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), finalTimeout(len(skus)))
+	defer cancel()
+	_ = forEachParallel(len(skus), func(i int) error {
+		var timeout api.SKU
+		if err := o.do(ctx, adminRequest{method: http.MethodGet, path: skuPath(skus[i], "?consistency=strong"), result: &timeout}); err != nil {
+			return err
+		}
+		adjustment := api.AdjustRequest{Delta: -(timeout.Available + timeout.InTransit), Reason: "benchmark"}
+		return o.do(ctx, adminRequest{method: http.MethodPost, path: skuPath(skus[i], "/adjust"), key: skus[i] + "-empty", body: adjustment})
+	})
+}
+
+func (o *adminClient) getAudits(ctx context.Context, skus []string) ([]api.Audit, error) {
+	all := make([]api.Audit, len(skus))
+	return all, forEachParallel(len(skus), func(i int) error {
+		return o.do(ctx, adminRequest{method: http.MethodGet, path: skuPath(skus[i], "/audit"), result: &all[i]})
+	})
+}
+
+func skuPath(sku, suffix string) string { return "/v1/skus/" + api.SKUSegment(sku) + suffix }
+
+// forEachParallel calls f concurrently for each number from 0 to n-1, and returns the first error.
+func forEachParallel(n int, f func(i int) error) error {
+	var mu sync.Mutex
+	var wait sync.WaitGroup
+	var first error
+	permits := make(chan struct{}, adminConcurrency)
+	for i := range n {
+		permits <- struct{}{}
+		wait.Go(func() {
+			defer func() { <-permits }()
+			if err := f(i); err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				if first == nil {
+					first = err
+				}
+			}
+		})
+	}
+	wait.Wait()
+	return first
+}
+
+// csvBody is a request body in CSV format.
+type csvBody []byte
+
+// adminRequest describes one request to the admin port.
+type adminRequest struct {
+	method, path string
+	key          string // The idempotency key, which may be empty.
+	body         any    // A csvBody, a value to encode as JSON, or nil.
+	result       any    // The value to decode the response into, or nil.
+}
+
+func (o *adminClient) do(ctx context.Context, c adminRequest) error {
+	responseBody, err := o.send(ctx, c)
+	if err == nil && c.result != nil {
+		err = json.Unmarshal(responseBody, c.result)
+	}
+	if err != nil {
+		return fmt.Errorf("%s %s: %w", c.method, c.path, err)
+	}
+	return nil
+}
+
+// send sends a request and returns the response body. It returns an error unless the status is 2xx.
+func (o *adminClient) send(ctx context.Context, c adminRequest) ([]byte, error) {
+	rows, isTable := c.body.(csvBody)
+	body := []byte(rows)
+	if c.body != nil && !isTable {
+		encoded, err := json.Marshal(c.body)
+		if err != nil {
+			return nil, err
+		}
+		body = encoded
+	}
+	req, err := http.NewRequestWithContext(ctx, c.method, o.baseURL+c.path, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Content-Type", "application/json")
+	if isTable {
+		req.Header.Set("Content-Type", "text/csv")
+		req.Header.Set("X-Timeout-Ms", strconv.FormatInt(adminTimeout.Milliseconds(), 10))
+	}
+	if o.token != "" {
+		req.Header.Set("Authorization", "Bearer "+o.token)
+	}
+	if c.key != "" {
+		req.Header.Set("Idempotency-Key", c.key)
+	}
+	res, err := o.http.Do(req)
+	if err != nil {
+		return nil, errors.Unwrap(err) // The caller adds the method and the path.
+	}
+	defer func() { _ = res.Body.Close() }()
+	responseBody, err := io.ReadAll(io.LimitReader(res.Body, maxAdminResponseBytes))
+	if err != nil {
+		return nil, err
+	}
+	if res.StatusCode/100 != 2 {
+		var p api.Problem
+		if json.Unmarshal(responseBody, &p) != nil {
+			return nil, fmt.Errorf("%s: %.200q", res.Status, bytes.TrimSpace(responseBody))
+		}
+		return nil, fmt.Errorf("%s %s %s", res.Status, p.Code, p.Detail)
+	}
+	return responseBody, nil
+}

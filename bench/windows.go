@@ -1,0 +1,60 @@
+package bench
+
+import "time"
+
+// windowLength is the interval at which a run's statistics are sampled.
+const windowLength = time.Second
+
+// windowCollector drains a driver's recorder once per window, and reports the progress. Its goroutine runs until
+// stop is called.
+type windowCollector struct {
+	driver        *driver
+	onProgress    func(Live)
+	phase         string
+	length        time.Duration
+	windows       []Window
+	total         histogramSet
+	windowStart   time.Duration
+	stopRequested chan struct{}
+	stopped       chan struct{}
+}
+
+func (r *benchmarkRun) startWindowCollector(d *driver, phase string, length time.Duration) *windowCollector {
+	w := &windowCollector{driver: d, onProgress: r.onProgress, phase: phase, length: length, stopRequested: make(chan struct{}), stopped: make(chan struct{})}
+	go w.run()
+	return w
+}
+
+func (w *windowCollector) run() {
+	defer close(w.stopped)
+	tick := time.NewTicker(windowLength)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			w.finishWindow()
+		case <-w.stopRequested:
+			w.finishWindow()
+			return
+		}
+	}
+}
+
+// finishWindow ends the current window, stores its statistics, and reports the progress.
+func (w *windowCollector) finishWindow() {
+	now := time.Since(w.driver.startedAt)
+	set := w.driver.recorder.drain()
+	w.total.merge(set)
+	window := summarizeWindow(set, w.windowStart, now-w.windowStart)
+	w.windowStart = now
+	w.windows = append(w.windows, window)
+	if w.onProgress != nil {
+		w.onProgress(Live{w.phase, now, w.length, window})
+	}
+}
+
+// stop ends the last window and waits for the goroutine to exit.
+func (w *windowCollector) stop() {
+	close(w.stopRequested)
+	<-w.stopped
+}

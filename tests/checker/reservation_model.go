@@ -1,0 +1,278 @@
+package checker
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+)
+
+// This file defines the porcupine model of one reservation.
+
+// forever is the end time of a call with an unknown outcome, which may take effect at any later time.
+const forever = math.MaxInt64
+
+// reservationState is the model's state for one idempotency key.
+type reservationState struct {
+	status Outcome // NotExecuted means that the reservation does not exist.
+	id     string  // It is empty until a response reveals the ID.
+	units  int     // The units in the reservation, without returned units.
+	// The expiry time in the original response, which replays repeat. It is 0 if unknown.
+	originalExpiry time.Duration
+	earliestExpiry time.Duration // The earliest possible expiry time. It is 0 if unknown.
+	// An extension may have set a later expiry time that no response has shown yet.
+	maybeExtended bool
+	cartChanged   bool
+	storedResults []storedResult // The changes and returns that have taken effect.
+	shippedUnits  int            // The shipped units, including those that were returned later.
+}
+
+// storedResult is the result of a change or return, which a retry with the same key must get too.
+type storedResult struct {
+	operationKey string
+	unitsAfter   int
+}
+
+func (r *reservationState) equal(other *reservationState) bool {
+	return r.status == other.status && r.id == other.id && r.units == other.units &&
+		r.originalExpiry == other.originalExpiry && r.earliestExpiry == other.earliestExpiry && r.maybeExtended == other.maybeExtended &&
+		r.cartChanged == other.cartChanged && r.shippedUnits == other.shippedUnits && slices.Equal(r.storedResults, other.storedResults)
+}
+
+// keyModel returns a model of how the calls of one key change its reservation. A reservation may expire any time
+// after its expiry time, but at most MaxClockAhead before it.
+func keyModel(rules *Rules) porcupine.Model {
+	m := porcupine.NondeterministicModel{
+		Init: func() []any { return []any{reservationState{status: NotDone}} },
+		Step: func(state, input, _ any) []any {
+			r, c := state.(reservationState), input.(Call)
+			var next []any
+			for _, r := range append(r.afterExpiry(&c, rules.Slack), r) {
+				for _, n := range r.afterCall(&c, rules) {
+					next = append(next, n)
+				}
+			}
+			return next
+		},
+		Equal: func(a, b any) bool {
+			x, y := a.(reservationState), b.(reservationState)
+			return x.equal(&y)
+		},
+		DescribeOperation: func(input, _ any) string {
+			c := input.(Call)
+			return fmt.Sprintf("%s %s%s at %s: %s %s", c.Kind, c.Key, c.formatOptionalFields(), c.Server, c.Outcome, c.ID)
+		},
+		DescribeState: func(state any) string { return fmt.Sprintf("%+v", state) },
+	}
+	return m.ToModel()
+}
+
+// afterExpiry returns the expired state if the reservation may have expired before the call ended. Otherwise, it
+// returns nil.
+func (r reservationState) afterExpiry(c *Call, maxClockAhead time.Duration) []reservationState {
+	if r.status != Held || r.earliestExpiry == 0 || !c.hasUnknownOutcome() && c.End+maxClockAhead < r.earliestExpiry {
+		return nil
+	}
+	r.status = Expired
+	return []reservationState{r}
+}
+
+// afterCall returns the possible states after a call. It returns nil if the call cannot have had its recorded
+// outcome in this state.
+func (r reservationState) afterCall(c *Call, rules *Rules) (states []reservationState) {
+	switch {
+	case c.hasUnknownOutcome():
+		return append(r.applyCall(c, rules), r)
+	case c.Outcome == NotDone || c.Outcome == Refused:
+		return []reservationState{r}
+	case c.Kind == Reserve:
+		return r.afterReserve(c)
+	case (c.Kind == Ship || c.Kind == Return) && c.Outcome != Sold && c.Outcome != Returned:
+		return r.afterRejectedShipOrReturn(c, rules)
+	case c.Kind == Return:
+		return r.afterReturn(c, rules)
+	case c.Kind == Change:
+		return r.afterChange(c, rules.Slack)
+	case c.Kind == Ship && r.status == Sold && r.shippedUnits == 0 && r.units > 0:
+		r.shippedUnits = r.units // A successful response proves that the shipment took effect.
+	}
+	for _, n := range r.applyCall(c, rules) {
+		if n.matchResponse(c, rules.Slack) {
+			states = append(states, n)
+		}
+	}
+	// A read, a retry or a rejection leaves the state unchanged. Of these, only a read may report the outcome
+	// Reserved.
+	if (c.Kind == Read || c.Outcome != Held) && r.matchResponse(c, rules.Slack) {
+		states = append(states, r)
+	}
+	return states
+}
+
+// afterReserve returns the possible states after the response to a reserve request. A retry gets the original
+// response whatever has happened since, with two exceptions. Its quantity may exclude returned units. After a cart
+// change, it shows the current cart.
+func (r reservationState) afterReserve(c *Call) []reservationState {
+	matchesCurrentUnits := c.Has == 0 || c.Has == r.units
+	switch {
+	case c.Outcome == Short && r.status == NotDone:
+		return []reservationState{r}
+	case c.Outcome != Held:
+		return nil
+	case r.cartChanged && r.matchID(c) && (matchesCurrentUnits || r.status == Sold):
+		return []reservationState{r}
+	case r.cartChanged || c.Has != c.Units && !matchesCurrentUnits:
+		return nil
+	case r.status == NotDone:
+		return r.applyCall(c, nil)
+	case !r.matchID(c) || r.originalExpiry != 0 && c.Expires != 0 && r.originalExpiry != c.Expires:
+		return nil
+	}
+	r.originalExpiry = max(r.originalExpiry, c.Expires)
+	if r.earliestExpiry == 0 {
+		r.earliestExpiry = c.Expires
+	}
+	return []reservationState{r}
+}
+
+// afterRejectedShipOrReturn returns the unchanged state if it justifies the rejection of a shipment or return.
+// Otherwise, it returns nil.
+func (r reservationState) afterRejectedShipOrReturn(c *Call, rules *Rules) []reservationState {
+	if c.Outcome == NotSold && r.status != Sold || (c.Outcome == Canceled || c.Outcome == Expired) && r.matchResponse(c, rules.Slack) {
+		return []reservationState{r}
+	}
+	return nil
+}
+
+// afterReturn returns the possible states after a successful return. A retry gets the original response, and does
+// not return the units again.
+func (r reservationState) afterReturn(c *Call, rules *Rules) []reservationState {
+	for _, stored := range r.storedResults {
+		if stored.operationKey == c.Op {
+			original := r
+			original.units = stored.unitsAfter
+			if !original.matchResponse(c, rules.Slack) {
+				return nil
+			}
+			return []reservationState{r}
+		}
+	}
+	var states []reservationState
+	for _, n := range r.applyCall(c, rules) {
+		if n.matchResponse(c, rules.Slack) {
+			states = append(states, n)
+		}
+	}
+	return states
+}
+
+// matchID reports whether a call's reservation ID is consistent with this state. If the state has no ID yet, it
+// adopts the call's ID.
+func (r *reservationState) matchID(c *Call) bool {
+	if r.id == "" {
+		r.id = c.ID
+	}
+	return r.id == c.ID || c.ID == ""
+}
+
+// matchResponse reports whether a call's response is consistent with this state. It may adopt the ID and the expiry
+// time from the response.
+func (r *reservationState) matchResponse(c *Call, maxClockAhead time.Duration) bool {
+	want, unitsAfter := c.Outcome, (c.Has == 0 || c.Has == r.units) && (c.Away == 0 || c.Away == r.shippedUnits)
+	switch want {
+	case Returned:
+		want, unitsAfter = Sold, r.units == 0
+	case Short:
+		want = Expired // A late confirmation found too few units.
+	}
+	return r.status == want && unitsAfter && r.matchID(c) && r.matchExpiry(c, maxClockAhead)
+}
+
+// matchExpiry reports whether a response's expiry time is consistent with this state. If the state's expiry time is
+// not known exactly, it adopts the time from the response.
+func (r *reservationState) matchExpiry(c *Call, maxClockAhead time.Duration) bool {
+	switch {
+	case c.Expires == 0, c.Expires == r.earliestExpiry && !r.maybeExtended:
+		return true
+	case r.earliestExpiry == 0, r.maybeExtended && c.Expires >= r.earliestExpiry:
+		r.earliestExpiry, r.maybeExtended = c.Expires, false
+		return r.status != Expired || c.Expires <= c.End+maxClockAhead
+	}
+	return false
+}
+
+// applyCall returns the state after the call has taken effect. It returns nil if the call has no effect in this
+// state.
+func (r reservationState) applyCall(c *Call, rules *Rules) []reservationState {
+	switch {
+	case c.Kind == Reserve && r.status == NotDone:
+		r.status = Held
+		r.id = c.ID
+		r.units = c.Units
+		r.originalExpiry = c.Expires
+		r.earliestExpiry = c.Expires
+	case c.Kind == Confirm && (r.status == Held || r.status == Expired && rules.Retake):
+		r.status = Sold
+	// Before format 5, an expired reservation stays expired.
+	case c.Kind == Cancel && (r.status == Held || r.status == Expired):
+		r.status = Canceled
+	case c.Kind == Extend && r.status == Held && r.isValidExtension(c, rules):
+		r.maybeExtended = true // matchExpiry clears this when a response shows the new time.
+	case c.Kind == Ship && r.status == Sold && r.shippedUnits == 0 && r.units > 0:
+		r.shippedUnits = r.units
+	case c.Kind == Return && r.status == Sold && c.Units <= r.units && !r.hasApplied(c):
+		r.units -= c.Units
+		r.storedResults = append(slices.Clip(r.storedResults), storedResult{c.Op, r.units})
+	case c.Kind == Change && r.status == Held && r.units+c.Units > 0 && !r.hasApplied(c):
+		r.units += c.Units
+		r.cartChanged = true
+		r.storedResults = append(slices.Clip(r.storedResults), storedResult{c.Op, r.units})
+	default:
+		return nil
+	}
+	return []reservationState{r}
+}
+
+// isValidExtension reports whether an extension may report the call's expiry time. The time must not be earlier
+// than the previous expiry time. It must not be later than requested, unless the previous expiry time was later
+// too.
+func (r *reservationState) isValidExtension(c *Call, rules *Rules) bool {
+	if c.Expires == 0 || r.earliestExpiry == 0 {
+		return true
+	}
+	return c.Expires == r.earliestExpiry || c.Expires > r.earliestExpiry && (r.maybeExtended || c.Expires <= c.End+c.TTL+rules.Slack)
+}
+
+func (r *reservationState) hasApplied(c *Call) bool {
+	return slices.ContainsFunc(r.storedResults, func(stored storedResult) bool { return stored.operationKey == c.Op })
+}
+
+// toOperations converts calls to porcupine operations.
+func toOperations(calls []Call) []porcupine.Operation {
+	all := make([]porcupine.Operation, len(calls))
+	for i, c := range calls {
+		all[i] = porcupine.Operation{ClientId: c.Client, Input: c, Call: int64(c.Begin), Return: int64(c.End)}
+		if c.hasUnknownOutcome() {
+			all[i].Return = forever
+		}
+	}
+	return all
+}
+
+// groupByKey groups calls by idempotency key, and sorts each group by start time. It returns the keys in the order
+// of their first calls.
+func groupByKey(calls []Call) (keys []string, callsByKey map[string][]Call) {
+	callsByKey = make(map[string][]Call)
+	for _, c := range calls {
+		if _, known := callsByKey[c.Key]; !known {
+			keys = append(keys, c.Key)
+		}
+		callsByKey[c.Key] = append(callsByKey[c.Key], c)
+	}
+	for _, all := range callsByKey {
+		slices.SortStableFunc(all, func(a, b Call) int { return int(a.Begin - b.Begin) })
+	}
+	return keys, callsByKey
+}
