@@ -33,8 +33,8 @@ func newStockAccounts(skus int) *stockAccounts { return &stockAccounts{skus: mak
 
 // recordReserve records the outcome of a request for one unit of each of the SKUs.
 func (b *stockAccounts) recordReserve(skus []int, o Outcome, sent time.Time) {
-	for _, s := range skus {
-		a := &b.skus[s]
+	for _, sku := range skus {
+		a := &b.skus[sku]
 		switch o {
 		case Accepted:
 			a.accepted.Add(1)
@@ -76,9 +76,9 @@ func (a *skuAccount) rejectedAfterUnitsAdded() bool {
 // recordAbandoned records a reservation that is left to expire, and whose units will be available by the given
 // time.
 func (b *stockAccounts) recordAbandoned(skus []int, expiresBy time.Time) {
-	for _, s := range skus {
-		b.skus[s].released.Add(1)
-		b.skus[s].recordUnitsAdded(expiresBy)
+	for _, sku := range skus {
+		b.skus[sku].released.Add(1)
+		b.skus[sku].recordUnitsAdded(expiresBy)
 	}
 	for at := expiresBy.UnixNano(); ; {
 		last := b.lastExpiryNanos.Load()
@@ -90,8 +90,8 @@ func (b *stockAccounts) recordAbandoned(skus []int, expiresBy time.Time) {
 
 // recordFollowUp records the outcome of a confirm or cancel request.
 func (b *stockAccounts) recordFollowUp(f followUp, o Outcome) {
-	for _, s := range f.skus {
-		a := &b.skus[s]
+	for _, sku := range f.skus {
+		a := &b.skus[sku]
 		switch {
 		case o == Accepted && f.action == Confirm:
 			a.confirmed.Add(1)
@@ -107,8 +107,8 @@ func (b *stockAccounts) recordFollowUp(f followUp, o Outcome) {
 
 // recordRestock records that all SKUs were restocked.
 func (b *stockAccounts) recordRestock(at time.Time) {
-	for s := range b.skus {
-		b.skus[s].recordUnitsAdded(at)
+	for sku := range b.skus {
+		b.skus[sku].recordUnitsAdded(at)
 	}
 }
 

@@ -218,7 +218,8 @@ func (w *worker) sendBatch(a arrival) {
 	for range w.batchSize {
 		w.batchSKUs = append(w.batchSKUs, w.workload.pickSKUs(w.rand, &w.catalog))
 	}
-	w.conn.encodeBatch(w.batchSize, func(i int) (string, []api.Line) { return w.idempotencyKey(a.sequence, i), w.linesOf(w.batchSKUs[i]) }, longTTL)
+	item := func(i int) (string, []api.Line) { return w.idempotencyKey(a.sequence, i), w.linesOf(w.batchSKUs[i]) }
+	w.conn.encodeBatch(w.batchSize, item, longTTL)
 	sent := time.Now()
 	r := w.conn.post(pathReservations+"/batch", "", w.batchSize, w.remainingTimeout(a))
 	took := time.Since(w.startedAt) - a.due

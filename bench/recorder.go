@@ -128,7 +128,10 @@ func (l *lockedHistogram) record(d time.Duration) {
 }
 
 func newRecorder() *recorder {
-	r := &recorder{stripes: make([]recorderStripe, recorderStripes*runtime.GOMAXPROCS(0)), wakeDelay: lockedHistogram{h: newHistogram()}}
+	r := &recorder{
+		stripes:   make([]recorderStripe, recorderStripes*runtime.GOMAXPROCS(0)),
+		wakeDelay: lockedHistogram{h: newHistogram()},
+	}
 	for i := range r.stripes {
 		r.stripes[i].histograms = new(histogramSet)
 	}

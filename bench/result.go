@@ -124,9 +124,15 @@ func microsToMillis(micros int64) float64 { return float64(micros) / 1000 }
 // summarizeLatency returns the statistics of a histogram, optionally with its distribution curve.
 func summarizeLatency(o Outcome, h *hdrhistogram.Histogram, curve bool) OutcomeLatency {
 	l := OutcomeLatency{
-		Outcome: o.String(), Count: h.TotalCount(), Mean: math.Round(h.Mean()) / 1000, Min: microsToMillis(h.Min()),
-		P50: microsToMillis(h.ValueAtPercentile(50)), P90: microsToMillis(h.ValueAtPercentile(90)), P99: microsToMillis(h.ValueAtPercentile(99)),
-		P999: microsToMillis(h.ValueAtPercentile(99.9)), Max: microsToMillis(h.Max()),
+		Outcome: o.String(),
+		Count:   h.TotalCount(),
+		Mean:    math.Round(h.Mean()) / 1000,
+		Min:     microsToMillis(h.Min()),
+		P50:     microsToMillis(h.ValueAtPercentile(50)),
+		P90:     microsToMillis(h.ValueAtPercentile(90)),
+		P99:     microsToMillis(h.ValueAtPercentile(99)),
+		P999:    microsToMillis(h.ValueAtPercentile(99.9)),
+		Max:     microsToMillis(h.Max()),
 	}
 	if !curve {
 		return l

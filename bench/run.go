@@ -59,7 +59,13 @@ func Run(ctx context.Context, cfg Config, version string, onProgress func(Live))
 	if err != nil {
 		return nil, err
 	}
-	r := &benchmarkRun{cfg: cfg, workload: workload, admin: newAdminClient(&cfg), onProgress: onProgress, namePrefix: "bench-" + strconv.FormatUint(rand.Uint64(), 36)}
+	r := &benchmarkRun{
+		cfg:        cfg,
+		workload:   workload,
+		admin:      newAdminClient(&cfg),
+		onProgress: onProgress,
+		namePrefix: "bench-" + strconv.FormatUint(rand.Uint64(), 36),
+	}
 	defer r.admin.close()
 	r.result = Result{Format: ResultFormat, Started: time.Now().UTC(), Machine: describeMachine(version)}
 	if err := r.prepare(ctx); err != nil {
@@ -212,10 +218,20 @@ func (r *benchmarkRun) warmUp(ctx context.Context) error {
 	return nil
 }
 
-func (r *benchmarkRun) newDriver(phase string, skus []string, accounts *stockAccounts, length time.Duration, p rateProfile) *driver {
+func (r *benchmarkRun) newDriver(
+	phase string, skus []string, accounts *stockAccounts, length time.Duration, p rateProfile,
+) *driver {
 	d := &driver{
-		cfg: &r.cfg, workload: r.workload, keyPrefix: r.namePrefix + "-" + phase + "-", unitLines: oneUnitLines(skus), batchSize: r.cfg.Batch,
-		recorder: newRecorder(), accounts: accounts, client: r.client, seed: r.cfg.Seed, startedAt: time.Now(),
+		cfg:       &r.cfg,
+		workload:  r.workload,
+		keyPrefix: r.namePrefix + "-" + phase + "-",
+		unitLines: oneUnitLines(skus),
+		batchSize: r.cfg.Batch,
+		recorder:  newRecorder(),
+		accounts:  accounts,
+		client:    r.client,
+		seed:      r.cfg.Seed,
+		startedAt: time.Now(),
 	}
 	if r.cfg.Arrivals == Closed {
 		d.schedule = &closedLoop{duration: length}

@@ -20,7 +20,14 @@ type windowCollector struct {
 }
 
 func (r *benchmarkRun) startWindowCollector(d *driver, phase string, length time.Duration) *windowCollector {
-	w := &windowCollector{driver: d, onProgress: r.onProgress, phase: phase, length: length, stopRequested: make(chan struct{}), stopped: make(chan struct{})}
+	w := &windowCollector{
+		driver:        d,
+		onProgress:    r.onProgress,
+		phase:         phase,
+		length:        length,
+		stopRequested: make(chan struct{}),
+		stopped:       make(chan struct{}),
+	}
 	go w.run()
 	return w
 }

@@ -39,7 +39,7 @@ type Workload struct {
 
 	defaultSKUCount int
 	// defaultStock returns the units of each SKU, given the units that the run is expected to request of that SKU.
-	defaultStock     func(asked float64) int64
+	defaultStock     func(requested float64) int64
 	defaultBatchSize int
 	// The default number of SKUs in a cart. It is 0 if the workload does not support carts.
 	defaultCartSize int
@@ -67,40 +67,82 @@ type catalog struct {
 // workloads lists all workloads in the order of the help text.
 var workloads = []Workload{
 	{
-		Name: "hot", About: "one SKU that never sells out",
-		defaultSKUCount: 1, defaultStock: alwaysUnlimitedStock, pickSKUs: pickFirstSKU, pickAction: alwaysKeepReserved,
+		Name:            "hot",
+		About:           "one SKU that never sells out",
+		defaultSKUCount: 1,
+		defaultStock:    alwaysUnlimitedStock,
+		pickSKUs:        pickFirstSKU,
+		pickAction:      alwaysKeepReserved,
 	},
 	{
-		Name: "zipf", About: "1,000 SKUs that never sell out, with skewed demand (Zipf, exponent 1.1)",
-		defaultSKUCount: 1000, defaultStock: alwaysUnlimitedStock, pickSKUs: pickZipfSKU, pickAction: alwaysKeepReserved,
+		Name:            "zipf",
+		About:           "1,000 SKUs that never sell out, with skewed demand (Zipf, exponent 1.1)",
+		defaultSKUCount: 1000,
+		defaultStock:    alwaysUnlimitedStock,
+		pickSKUs:        pickZipfSKU,
+		pickAction:      alwaysKeepReserved,
 	},
 	{
-		Name: "carts", About: "carts of three SKUs, chosen at random from 200",
-		defaultSKUCount: 200, defaultStock: alwaysUnlimitedStock, defaultCartSize: 3, pickSKUs: pickCart, pickAction: alwaysKeepReserved,
+		Name:            "carts",
+		About:           "carts of three SKUs, chosen at random from 200",
+		defaultSKUCount: 200,
+		defaultStock:    alwaysUnlimitedStock,
+		defaultCartSize: 3,
+		pickSKUs:        pickCart,
+		pickAction:      alwaysKeepReserved,
 	},
 	{
-		Name: "catalogue", About: "20,000 SKUs with 30 units each and uniform demand",
-		defaultSKUCount: 20_000, defaultStock: func(float64) int64 { return 30 }, defaultCartSize: 1, pickSKUs: pickCart, pickAction: alwaysKeepReserved,
+		Name:            "catalogue",
+		About:           "20,000 SKUs with 30 units each and uniform demand",
+		defaultSKUCount: 20_000,
+		defaultStock:    func(float64) int64 { return 30 },
+		defaultCartSize: 1,
+		pickSKUs:        pickCart,
+		pickAction:      alwaysKeepReserved,
 	},
 	{
-		Name: "sellout", About: "one SKU with 100 times as many requests as units",
-		defaultSKUCount: 1, defaultStock: func(asked float64) int64 { return max(1, int64(asked/100)) }, pickSKUs: pickFirstSKU, pickAction: alwaysKeepReserved,
+		Name:            "sellout",
+		About:           "one SKU with 100 times as many requests as units",
+		defaultSKUCount: 1,
+		defaultStock:    func(requested float64) int64 { return max(1, int64(requested/100)) },
+		pickSKUs:        pickFirstSKU,
+		pickAction:      alwaysKeepReserved,
 	},
 	{
-		Name: "opening", About: "the start of a flash sale: the request rate rises 122-fold within a second (requires --rate)",
-		defaultSKUCount: 1, defaultStock: alwaysUnlimitedStock, pickSKUs: pickFirstSKU, pickAction: alwaysKeepReserved, profile: saleOpeningProfile,
+		Name:            "opening",
+		About:           "the start of a flash sale: the request rate rises 122-fold within a second (requires --rate)",
+		defaultSKUCount: 1,
+		defaultStock:    alwaysUnlimitedStock,
+		pickSKUs:        pickFirstSKU,
+		pickAction:      alwaysKeepReserved,
+		profile:         saleOpeningProfile,
 	},
 	{
-		Name: "mix", About: "10 SKUs whose reservations are confirmed (50%), canceled (30%) or left to expire (20%)",
-		defaultSKUCount: 10, defaultStock: alwaysUnlimitedStock, pickSKUs: pickUniformSKU, pickAction: pickMixedAction, hasFollowUps: true,
+		Name:            "mix",
+		About:           "10 SKUs whose reservations are confirmed (50%), canceled (30%) or left to expire (20%)",
+		defaultSKUCount: 10,
+		defaultStock:    alwaysUnlimitedStock,
+		pickSKUs:        pickUniformSKU,
+		pickAction:      pickMixedAction,
+		hasFollowUps:    true,
 	},
 	{
-		Name: "restock", About: "one SKU that sells out and is restocked halfway through the run",
-		defaultSKUCount: 1, defaultStock: func(asked float64) int64 { return max(1, int64(asked/4)) }, pickSKUs: pickFirstSKU, pickAction: alwaysKeepReserved, restockAtFraction: 0.5,
+		Name:              "restock",
+		About:             "one SKU that sells out and is restocked halfway through the run",
+		defaultSKUCount:   1,
+		defaultStock:      func(requested float64) int64 { return max(1, int64(requested/4)) },
+		pickSKUs:          pickFirstSKU,
+		pickAction:        alwaysKeepReserved,
+		restockAtFraction: 0.5,
 	},
 	{
-		Name: "batch", About: "one SKU that never sells out, with 100 reservations per request",
-		defaultSKUCount: 1, defaultStock: alwaysUnlimitedStock, defaultBatchSize: 100, pickSKUs: pickFirstSKU, pickAction: alwaysKeepReserved,
+		Name:             "batch",
+		About:            "one SKU that never sells out, with 100 reservations per request",
+		defaultSKUCount:  1,
+		defaultStock:     alwaysUnlimitedStock,
+		defaultBatchSize: 100,
+		pickSKUs:         pickFirstSKU,
+		pickAction:       alwaysKeepReserved,
 	},
 }
 

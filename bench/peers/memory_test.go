@@ -16,7 +16,8 @@ const (
 	gcCycles = 4
 )
 
-// measureConnectionMemory measures the memory that a node of each build needs for an idle connection that has made one reservation.
+// measureConnectionMemory measures the memory that a node of each build needs for an idle connection that has
+// made one reservation.
 func (b *benchmark) measureConnectionMemory() {
 	systems := b.clusterPairs().systems()
 	stop := b.startAll(systems...)
@@ -31,7 +32,8 @@ func (b *benchmark) measureConnectionMemory() {
 	}
 }
 
-// measureMillionSKUMemory measures the memory that a node of each build needs for a million newly created SKUs on six active shards.
+// measureMillionSKUMemory measures the memory that a node of each build needs for a million newly created SKUs on
+// six active shards.
 func (b *benchmark) measureMillionSKUMemory() {
 	stock := uniformCatalog("m-", 1_000_000, catalogUnitsPerSKU)
 	var megabytes []float64

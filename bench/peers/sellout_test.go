@@ -35,7 +35,7 @@ func (b *benchmark) measureSellOutOn(binary build, activeShards int, shards stri
 	stock := uniformCatalog("s-", sellOutSKUs, catalogUnitsPerSKU)
 	restockClusters(stock, c)
 
-	// A pause would change the sale, so the hot SKU is measured before and after it instead of in turns.
+	// A pause would change the sale, so the hot SKU is measured before and after it instead of being interleaved.
 	hot := make([]float64, len(connectionCounts))
 	measureHot := func() {
 		for i, n := range connectionCounts {

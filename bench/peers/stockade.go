@@ -65,7 +65,8 @@ func (s *Servers) startNodes(ctx context.Context, program string, nodes int, arg
 
 func nodeName(i int) string { return string(rune('a' + i)) }
 
-// checkLeadersStable is a check for await. It succeeds once the leadership transfers that follow the first elections are done.
+// checkLeadersStable is a check for await. It succeeds once the leadership transfers that follow the first
+// elections are done.
 func (s *Servers) checkLeadersStable(ctx context.Context) error {
 	var pending struct{ Operations []struct{ Kind, Node string } }
 	err := s.getAdmin(ctx, "/v1/cluster/operations", &pending)
@@ -102,8 +103,11 @@ func (s *Servers) createSKU(ctx context.Context, sku string, units int) error {
 	return err
 }
 
-// sendHTTP makes one HTTP request and returns the response's status and body. The idempotency key and the body may be empty.
-func sendHTTP(ctx context.Context, client *http.Client, method, target, key, body string) (status int, response []byte, err error) {
+// sendHTTP makes one HTTP request and returns the response's status and body. The idempotency key and the
+// body may be empty.
+func sendHTTP(
+	ctx context.Context, client *http.Client, method, target, key, body string,
+) (status int, response []byte, err error) {
 	req, err := http.NewRequestWithContext(ctx, method, target, strings.NewReader(body))
 	if err != nil {
 		return 0, nil, err
@@ -152,7 +156,8 @@ func (p *stockadePeer) nextNode() string {
 	return "http://" + addrs[p.requests.Add(1)%uint64(len(addrs))]
 }
 
-// ResetStock implements Peer. It creates a new SKU, so the reservations of earlier sales stay in the cluster until they expire.
+// ResetStock implements Peer. It creates a new SKU, so the reservations of earlier sales stay in the
+// cluster until they expire.
 func (p *stockadePeer) ResetStock(ctx context.Context, units int) error {
 	p.sale.Add(1)
 	return p.servers.createSKU(ctx, p.sku(), units)

@@ -89,7 +89,9 @@ func Check(r *bench.Result, o Objectives) []Verdict {
 		v := Verdict{Name: objective.Name, Measure: objective.Measure, AtMost: objective.AtMost, AtLeast: objective.AtLeast}
 		if value, ok, err := evaluateMeasure(r, objective.Measure); err == nil && ok {
 			v.Value = &value
-			v.Pass = (objective.AtMost == nil || value <= *objective.AtMost) && (objective.AtLeast == nil || value >= *objective.AtLeast)
+			meetsMaximum := objective.AtMost == nil || value <= *objective.AtMost
+			meetsMinimum := objective.AtLeast == nil || value >= *objective.AtLeast
+			v.Pass = meetsMaximum && meetsMinimum
 		}
 		verdicts = append(verdicts, v)
 	}

@@ -44,7 +44,8 @@ func (m pageGenerator) writePages(path []string, summary string) error {
 	if err != nil {
 		return fmt.Errorf("cannot parse the help of %s: %w", strings.Join(path, " "), err)
 	}
-	if err := os.WriteFile(filepath.Join(m.dir, pageName(path)+".1"), []byte(c.formatManPage(m.version, m.date)), 0o644); err != nil {
+	file := filepath.Join(m.dir, pageName(path)+".1")
+	if err := os.WriteFile(file, []byte(c.formatManPage(m.version, m.date)), 0o644); err != nil {
 		return err
 	}
 	for _, sub := range c.commands {

@@ -58,20 +58,20 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 	attempt, abandon := context.WithCancelCause(ctx)
 	defer abandon(nil)
 	stopMonitor := c.monitor(n, probeDelay, abandon)
-	a := c.roundTrip(attempt, n, r)
+	response := c.roundTrip(attempt, n, r)
 	stopMonitor()
 	switch {
-	case a.status != 0:
+	case response.status != 0:
 		c.nodes.recordSuccess(n)
 	case ctx.Err() == nil:
 		c.nodes.recordFailure(n, time.Now())
 		c.triggerDiscovery()
 	}
-	return a
+	return response
 }
 
 // roundTrip sends an HTTP request to a node and reads the response. It does not update the node's health.
-func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (a rawResponse) {
+func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response rawResponse) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout+responseGracePeriod)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.method, n.baseURL+r.path, bytes.NewReader(r.body))
@@ -104,11 +104,11 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (a rawRespo
 	if err != nil {
 		return rawResponse{err: fmt.Errorf("read response: %w", err)}
 	}
-	a = rawResponse{status: res.StatusCode, body: body, requestID: res.Header.Get("Request-Id")}
+	response = rawResponse{status: res.StatusCode, body: body, requestID: res.Header.Get("Request-Id")}
 	if seconds, err := strconv.Atoi(res.Header.Get("Retry-After")); err == nil && seconds > 0 {
-		a.retryAfter = time.Duration(min(seconds, maxRetryAfterSeconds)) * time.Second
+		response.retryAfter = time.Duration(min(seconds, maxRetryAfterSeconds)) * time.Second
 	}
-	return a
+	return response
 }
 
 // connectionTrace records whether a request obtained a connection. Without a connection, it cannot have been sent.
@@ -153,13 +153,14 @@ type attemptResult struct {
 
 // leavesOutcomeUnknown reports whether the outcome of a call is unknown after this attempt, given whether it was
 // unknown before.
-func (v *attemptResult) leavesOutcomeUnknown(unknownBefore bool) bool {
+func (result *attemptResult) leavesOutcomeUnknown(unknownBefore bool) bool {
 	switch {
-	case v.outcome == outcomeUnknown || v.fromProxy:
+	case result.outcome == outcomeUnknown || result.fromProxy:
 		return true
-	case v.outcome == outcomeRejected:
+	case result.outcome == outcomeRejected:
 		// Earlier attempts would have been rejected too, unless the rejection is about the API token.
-		return unknownBefore && (v.problem.Status == http.StatusUnauthorized || v.problem.Status == http.StatusForbidden)
+		return unknownBefore &&
+			(result.problem.Status == http.StatusUnauthorized || result.problem.Status == http.StatusForbidden)
 	}
 	return unknownBefore
 }
@@ -178,31 +179,31 @@ const (
 
 // classify determines the outcome of an attempt by the API's retry rules, and decodes the problem in an error
 // response.
-func (a *rawResponse) classify(n *node) attemptResult {
-	v := attemptResult{node: n, err: a.err, retryAfter: a.retryAfter, requestID: a.requestID}
+func (response *rawResponse) classify(n *node) attemptResult {
+	result := attemptResult{node: n, err: response.err, retryAfter: response.retryAfter, requestID: response.requestID}
 	switch {
-	case a.unsent && isTLSMisconfigured(a.err):
-		v.outcome = outcomeUnsendable
-		return v
-	case a.unsent:
-		v.outcome = outcomeNodeUnreachable
-		return v
-	case a.status == 0:
-		v.outcome = outcomeUnknown
-		return v
-	case a.status/100 == 2:
-		v.outcome = outcomeSucceeded
-		return v
+	case response.unsent && isTLSMisconfigured(response.err):
+		result.outcome = outcomeUnsendable
+		return result
+	case response.unsent:
+		result.outcome = outcomeNodeUnreachable
+		return result
+	case response.status == 0:
+		result.outcome = outcomeUnknown
+		return result
+	case response.status/100 == 2:
+		result.outcome = outcomeSucceeded
+		return result
 	}
-	v.outcome = outcomeOfErrorStatus(a.status)
+	result.outcome = outcomeOfErrorStatus(response.status)
 	var p api.Problem
-	if err := json.Unmarshal(a.body, &p); err != nil || p.Code == "" || p.Status != a.status {
+	if err := json.Unmarshal(response.body, &p); err != nil || p.Code == "" || p.Status != response.status {
 		// The response came from an intermediary such as a proxy, so only its status is meaningful.
-		p = api.Problem{Status: a.status, Code: "http-" + strconv.Itoa(a.status), Detail: fmt.Sprintf("%.200q", a.body)}
-		v.fromProxy = true
+		p = api.Problem{Status: response.status, Code: "http-" + strconv.Itoa(response.status), Detail: fmt.Sprintf("%.200q", response.body)}
+		result.fromProxy = true
 	}
-	v.problem = &p
-	return v
+	result.problem = &p
+	return result
 }
 
 // outcomeOfErrorStatus returns the outcome of an attempt that got a status other than 2xx.

@@ -50,7 +50,12 @@ type batchItem[T any] struct {
 
 // submit queues one attempt of a call, and waits for its result or for the end of the call's context.
 func (b *batcher[T]) submit(k *call, value T) (attemptResult, *api.Reservation) {
-	item := &batchItem[T]{value: value, deadline: time.Now().Add(k.nextAttemptTimeout()), avoid: k.lastResult.node, completed: make(chan struct{})}
+	item := &batchItem[T]{
+		value:     value,
+		deadline:  time.Now().Add(k.nextAttemptTimeout()),
+		avoid:     k.lastResult.node,
+		completed: make(chan struct{}),
+	}
 	item.probeDelay = k.probeDelay()
 	b.enqueue(item)
 	select {
@@ -119,11 +124,11 @@ func (b *batcher[T]) nextBatch() (batch []*batchItem[T]) {
 func (b *batcher[T]) send(batch []*batchItem[T]) {
 	r, err := b.buildRequest(batch)
 	if err != nil {
-		v := attemptResult{outcome: outcomeNotExecuted, err: err} // Another item in the batch may be the cause.
+		result := attemptResult{outcome: outcomeNotExecuted, err: err} // Another item in the batch may be the cause.
 		if len(batch) == 1 {
-			v.outcome = outcomeUnsendable
+			result.outcome = outcomeUnsendable
 		}
-		b.completeAll(batch, v)
+		b.completeAll(batch, result)
 		return
 	}
 	n := b.client.nodes.pick(time.Now(), batch[0].avoid)
@@ -131,15 +136,15 @@ func (b *batcher[T]) send(batch []*batchItem[T]) {
 	for _, item := range batch {
 		delay = min(delay, item.probeDelay)
 	}
-	a := b.client.send(b.client.lifetime, n, r, delay)
-	v := a.classify(n)
+	response := b.client.send(b.client.lifetime, n, r, delay)
+	result := response.classify(n)
 	switch {
-	case v.outcome != outcomeSucceeded:
-		b.completeAll(batch, v)
+	case result.outcome != outcomeSucceeded:
+		b.completeAll(batch, result)
 	case len(batch) == 1:
-		batch[0].completeFromResponse(v, &a)
+		batch[0].completeFromResponse(result, &response)
 	default:
-		b.completeFromBatchResponse(batch, v, &a)
+		b.completeFromBatchResponse(batch, result, &response)
 	}
 }
 
@@ -165,37 +170,38 @@ func (b *batcher[T]) buildRequest(batch []*batchItem[T]) (r *request, err error)
 }
 
 // completeAll gives all items of a batch the same result.
-func (b *batcher[T]) completeAll(batch []*batchItem[T], v attemptResult) {
+func (b *batcher[T]) completeAll(batch []*batchItem[T], result attemptResult) {
 	for _, item := range batch {
-		item.result = v
+		item.result = result
 		close(item.completed)
 	}
 }
 
 // completeFromResponse completes an item with the successful response to a request that contained only this item.
-func (item *batchItem[T]) completeFromResponse(v attemptResult, a *rawResponse) {
-	item.result = v
-	item.reservation = decodeResponse[api.Reservation](&item.result, a.body)
+func (item *batchItem[T]) completeFromResponse(result attemptResult, response *rawResponse) {
+	item.result = result
+	item.reservation = decodeResponse[api.Reservation](&item.result, response.body)
 	close(item.completed)
 }
 
 // completeFromBatchResponse gives each item of a batch its own result from the response.
-func (b *batcher[T]) completeFromBatchResponse(batch []*batchItem[T], v attemptResult, a *rawResponse) {
-	all := decodeResponse[api.BatchAnswer](&v, a.body)
-	if v.outcome == outcomeSucceeded && len(all.Results) != len(batch) {
-		v.outcome = outcomeUnknown
-		v.err = fmt.Errorf("invalid batch response: got %d results for %d items", len(all.Results), len(batch))
+func (b *batcher[T]) completeFromBatchResponse(batch []*batchItem[T], result attemptResult, response *rawResponse) {
+	all := decodeResponse[api.BatchAnswer](&result, response.body)
+	if result.outcome == outcomeSucceeded && len(all.Results) != len(batch) {
+		result.outcome = outcomeUnknown
+		result.err = fmt.Errorf("invalid batch response: got %d results for %d items", len(all.Results), len(batch))
 	}
-	if v.outcome != outcomeSucceeded {
-		b.completeAll(batch, v)
+	if result.outcome != outcomeSucceeded {
+		b.completeAll(batch, result)
 		return
 	}
 	for i, item := range batch {
 		r := &all.Results[i]
-		item.result, item.reservation = v, r.Reservation
+		item.result, item.reservation = result, r.Reservation
 		switch {
 		case r.Status/100 != 2 && r.Problem != nil:
-			item.result.outcome, item.result.problem = outcomeOfErrorStatus(r.Status), r.Problem
+			item.result.outcome = outcomeOfErrorStatus(r.Status)
+			item.result.problem = r.Problem
 		case r.Status/100 != 2 || !hasRequiredFields(r.Reservation):
 			item.result.outcome = outcomeUnknown
 			item.result.err = fmt.Errorf("invalid batch response: a result with status %d has no reservation or problem", r.Status)

@@ -10,7 +10,7 @@ import (
 const (
 	retriesPerFirstAttempt = 0.5
 	freeRetriesPerSecond   = 10.0
-	maxSavedRetries        = 1_000 // This is enough to retry 1,000 calls during one election.
+	maxSavedRetries        = 1_000 // This absorbs the burst of retries during one election.
 )
 
 // retryBudget is a token bucket that limits the load from retries. Each first attempt earns a fraction of a retry,

@@ -44,11 +44,12 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 		if err := k.abortReason(); err != nil {
 			return k.newError(err)
 		}
-		v := attempt(k)
+		result := attempt(k)
 		k.attempts++
-		k.lastResult = v
-		k.mayHaveTakenEffect = (!k.isRead && v.leavesOutcomeUnknown(k.mayHaveTakenEffect)) || (k.isPatch && k.mayHaveTakenEffect)
-		switch v.outcome {
+		k.lastResult = result
+		k.mayHaveTakenEffect = (!k.isRead && result.leavesOutcomeUnknown(k.mayHaveTakenEffect)) ||
+			(k.isPatch && k.mayHaveTakenEffect)
+		switch result.outcome {
 		case outcomeSucceeded:
 			return nil
 		case outcomeRejected:
@@ -61,7 +62,7 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 		default:
 			k.unsendableAttempts = 0
 		}
-		now, wait := time.Now(), k.retryDelay(v)
+		now, wait := time.Now(), k.retryDelay(result)
 		if now.Add(wait).After(k.deadline) {
 			return k.newError(context.DeadlineExceeded)
 		}
@@ -84,11 +85,11 @@ func (k *call) abortReason() error {
 }
 
 // retryDelay returns how long to wait before the attempt that follows the given result.
-func (k *call) retryDelay(v attemptResult) time.Duration {
+func (k *call) retryDelay(result attemptResult) time.Duration {
 	switch {
-	case v.retryAfter > 0:
-		return jitterRetryAfter(v.retryAfter)
-	case (v.outcome == outcomeNodeUnreachable || v.outcome == outcomeUnsendable) && k.attempts <= k.client.nodes.size():
+	case result.retryAfter > 0:
+		return jitterRetryAfter(result.retryAfter)
+	case (result.outcome == outcomeNodeUnreachable || result.outcome == outcomeUnsendable) && k.attempts <= k.client.nodes.size():
 		return 0
 	default:
 		return backoff(k.attempts - 1)
@@ -130,6 +131,6 @@ func (k *call) probeDelay() time.Duration {
 // sendUnbatched makes one attempt with a request of its own, and returns the result and the response body.
 func (k *call) sendUnbatched(r *request) (attemptResult, []byte) {
 	n := k.client.nodes.pick(time.Now(), k.lastResult.node)
-	a := k.client.send(k.ctx, n, r, k.probeDelay())
-	return a.classify(n), a.body
+	response := k.client.send(k.ctx, n, r, k.probeDelay())
+	return response.classify(n), response.body
 }

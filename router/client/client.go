@@ -98,8 +98,18 @@ func New(cfg Config) (*Client, error) {
 		c.authorization = []string{"Bearer " + cfg.Token}
 	}
 	c.lifetime, c.endLifetime = context.WithCancel(context.Background())
-	c.reserveBatcher = batcher[api.ReserveBatchItem]{client: c, builder: reserveRequestBuilder{}, maxSize: maxBatchSize, maxInFlight: maxBatchesInFlight}
-	c.actionBatcher = batcher[api.Action]{client: c, builder: actionRequestBuilder{}, maxSize: maxBatchSize, maxInFlight: maxBatchesInFlight}
+	c.reserveBatcher = batcher[api.ReserveBatchItem]{
+		client:      c,
+		builder:     reserveRequestBuilder{},
+		maxSize:     maxBatchSize,
+		maxInFlight: maxBatchesInFlight,
+	}
+	c.actionBatcher = batcher[api.Action]{
+		client:      c,
+		builder:     actionRequestBuilder{},
+		maxSize:     maxBatchSize,
+		maxInFlight: maxBatchesInFlight,
+	}
 	if cfg.FixedNodes {
 		close(c.discoveryDone)
 	} else {

@@ -269,11 +269,11 @@ func (c *Client) fetchNodeList(ctx context.Context, n *node) (list api.NodeList,
 	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
 	defer cancel()
 	// This uses roundTrip instead of send, so that an unreachable address does not trigger another discovery.
-	a := c.roundTrip(ctx, n, &request{method: http.MethodGet, path: "/v1/nodes", timeout: discoveryTimeout})
-	if a.status != http.StatusOK {
+	response := c.roundTrip(ctx, n, &request{method: http.MethodGet, path: "/v1/nodes", timeout: discoveryTimeout})
+	if response.status != http.StatusOK {
 		return list, errUnusableAddress
 	}
-	return list, json.Unmarshal(a.body, &list)
+	return list, json.Unmarshal(response.body, &list)
 }
 
 // sleep waits for d. It returns false if ctx ends first.

@@ -31,13 +31,13 @@ func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) 
 	}
 	k := c.newCall(ctx, "reserve", key)
 	defer k.cancel()
-	err = k.runWithRetries(func(k *call) (v attemptResult) {
+	err = k.runWithRetries(func(k *call) (result attemptResult) {
 		if r.WaitMS > 0 { // A request that waits for units would delay its whole batch.
-			v, reservation = k.attemptWaitingReserve(&r)
+			result, reservation = k.attemptWaitingReserve(&r)
 		} else {
-			v, reservation = c.reserveBatcher.submit(k, api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: r})
+			result, reservation = c.reserveBatcher.submit(k, api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: r})
 		}
-		return v
+		return result
 	})
 	if err != nil {
 		return nil, err
@@ -54,31 +54,31 @@ func (c *Client) JoinWaitlist(ctx context.Context, key string, r api.WaitlistReq
 	if key == "" {
 		key = NewKey()
 	}
-	q, err := newPost("/v1/waitlist", key, &r)
+	req, err := newPost("/v1/waitlist", key, &r)
 	if err != nil {
 		return nil, err
 	}
-	return writeUnbatched[api.Reservation](ctx, c, "join waitlist", q)
+	return writeUnbatched[api.Reservation](ctx, c, "join waitlist", req)
 }
 
 // writeUnbatched sends a write that cannot be part of a batch, with retries, and returns the decoded response.
-func writeUnbatched[T any](ctx context.Context, c *Client, op string, q *request) (*T, error) {
-	k := c.newCall(ctx, op, q.key)
+func writeUnbatched[T any](ctx context.Context, c *Client, op string, req *request) (*T, error) {
+	k := c.newCall(ctx, op, req.key)
 	defer k.cancel()
-	k.isPatch = q.method == http.MethodPatch
-	return sendAndDecode[T](k, q)
+	k.isPatch = req.method == http.MethodPatch
+	return sendAndDecode[T](k, req)
 }
 
 // sendAndDecode sends a request with retries, and returns the decoded response.
-func sendAndDecode[T any](k *call, q *request) (*T, error) {
+func sendAndDecode[T any](k *call, req *request) (*T, error) {
 	var document *T
 	err := k.runWithRetries(func(k *call) attemptResult {
-		q.timeout = k.nextAttemptTimeout()
-		v, body := k.sendUnbatched(q)
-		if v.outcome == outcomeSucceeded {
-			document = decodeResponse[T](&v, body)
+		req.timeout = k.nextAttemptTimeout()
+		result, body := k.sendUnbatched(req)
+		if result.outcome == outcomeSucceeded {
+			document = decodeResponse[T](&result, body)
 		}
-		return v
+		return result
 	})
 	return document, err
 }
@@ -137,11 +137,11 @@ func (c *Client) Cancel(ctx context.Context, id string) (*api.Reservation, error
 // Use it if you never received the reservation's ID. Pass the buyerID of the original request, or "" if it
 // had none.
 func (c *Client) CancelKey(ctx context.Context, key, buyerID string) (*api.Reservation, error) {
-	q, err := newPost(reservationsPath+"/cancel", "", &api.CancelKeyRequest{IdempotencyKey: key, BuyerID: buyerID})
+	req, err := newPost(reservationsPath+"/cancel", "", &api.CancelKeyRequest{IdempotencyKey: key, BuyerID: buyerID})
 	if err != nil {
 		return nil, err
 	}
-	return writeUnbatched[api.Reservation](ctx, c, "cancel", q)
+	return writeUnbatched[api.Reservation](ctx, c, "cancel", req)
 }
 
 // Extend extends a reservation so that it expires ttl from now. The ttl is truncated to whole seconds.
@@ -182,7 +182,13 @@ func (c *Client) Exchange(ctx context.Context, key, id string, r api.ExchangeReq
 	if key == "" {
 		key = NewKey()
 	}
-	return c.performAction(ctx, api.Action{Op: api.ActionExchange, ID: id, Lines: r.Lines, InsteadOf: r.InsteadOf, IdempotencyKey: key})
+	return c.performAction(ctx, api.Action{
+		Op:             api.ActionExchange,
+		ID:             id,
+		Lines:          r.Lines,
+		InsteadOf:      r.InsteadOf,
+		IdempotencyKey: key,
+	})
 }
 
 // Return makes sold units of a confirmed reservation available again. It returns the given lines, or all
@@ -242,16 +248,22 @@ func (c *Client) ShipAs(ctx context.Context, key, id string, r api.ShipRequest) 
 	if key == "" && len(r.Lines) > 0 {
 		key = NewKey()
 	}
-	return c.performAction(ctx, api.Action{Op: api.ActionShip, ID: id, Lines: r.Lines, IdempotencyKey: key, HappenedAt: r.HappenedAt})
+	return c.performAction(ctx, api.Action{
+		Op:             api.ActionShip,
+		ID:             id,
+		Lines:          r.Lines,
+		IdempotencyKey: key,
+		HappenedAt:     r.HappenedAt,
+	})
 }
 
 // performAction sends an action on a reservation through the batcher, with retries.
 func (c *Client) performAction(ctx context.Context, a api.Action) (r *api.Reservation, err error) {
 	k := c.newCall(ctx, string(a.Op), a.IdempotencyKey)
 	defer k.cancel()
-	err = k.runWithRetries(func(k *call) (v attemptResult) {
-		v, r = c.actionBatcher.submit(k, a)
-		return v
+	err = k.runWithRetries(func(k *call) (result attemptResult) {
+		result, r = c.actionBatcher.submit(k, a)
+		return result
 	})
 	if err != nil {
 		return nil, err
@@ -318,17 +330,17 @@ func sendRead[T any](ctx context.Context, c *Client, op string, r *request) (*T,
 
 // attemptWaitingReserve makes one attempt of a reserve request that may wait for units.
 func (k *call) attemptWaitingReserve(r *api.ReserveRequest) (attemptResult, *api.Reservation) {
-	q, err := newPost(reservationsPath, k.key, r)
+	req, err := newPost(reservationsPath, k.key, r)
 	if err != nil {
 		return attemptResult{outcome: outcomeUnsendable, err: err}, nil
 	}
-	q.timeout = min(time.Until(k.deadline), k.client.attemptTimeout+time.Duration(r.WaitMS)*time.Millisecond, maxRequestTimeout)
-	v, body := k.sendUnbatched(q)
+	req.timeout = min(time.Until(k.deadline), k.client.attemptTimeout+time.Duration(r.WaitMS)*time.Millisecond, maxRequestTimeout)
+	result, body := k.sendUnbatched(req)
 	var reservation *api.Reservation
-	if v.outcome == outcomeSucceeded {
-		reservation = decodeResponse[api.Reservation](&v, body)
+	if result.outcome == outcomeSucceeded {
+		reservation = decodeResponse[api.Reservation](&result, body)
 	}
-	return v, reservation
+	return result, reservation
 }
 
 type reserveRequestBuilder struct{}

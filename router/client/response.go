@@ -13,15 +13,15 @@ var errMissingFields = errors.New("required fields are missing")
 
 // decodeResponse decodes the body of a successful attempt. If the body is not a document from Stockade, such as the
 // login page of a proxy, decodeResponse changes the result to an unknown outcome and returns nil.
-func decodeResponse[T any](v *attemptResult, body []byte) *T {
+func decodeResponse[T any](result *attemptResult, body []byte) *T {
 	document := new(T)
 	err := json.Unmarshal(body, document)
 	if err == nil && !hasRequiredFields(document) {
 		err = errMissingFields
 	}
 	if err != nil {
-		v.outcome = outcomeUnknown
-		v.err = fmt.Errorf("unexpected response %.200q: %w", body, err)
+		result.outcome = outcomeUnknown
+		result.err = fmt.Errorf("unexpected response %.200q: %w", body, err)
 		return nil
 	}
 	return document

@@ -39,23 +39,23 @@ func (s *Stock) SKU(ctx context.Context, sku string) (*api.SKU, error) {
 
 // Create creates a SKU. It fails with [PreconditionFailed] if the SKU already exists.
 func (s *Stock) Create(ctx context.Context, key, sku string, r api.PutSKURequest) (*api.SKUVersion, error) {
-	q, err := newPost(skuPath(sku), cmp.Or(key, NewKey()), &r)
+	req, err := newPost(skuPath(sku), cmp.Or(key, NewKey()), &r)
 	if err != nil {
 		return nil, err
 	}
-	q.method, q.createOnly = http.MethodPut, true
-	return writeUnbatched[api.SKUVersion](ctx, s.c, "create", q)
+	req.method, req.createOnly = http.MethodPut, true
+	return writeUnbatched[api.SKUVersion](ctx, s.c, "create", req)
 }
 
 // Change updates the policy of a SKU. The keys of settings are JSON field names, such as "max_per_buyer". A
 // nil value resets the field to its default. Change fails with [SKUNotFound] if the SKU does not exist.
 func (s *Stock) Change(ctx context.Context, sku string, settings map[string]any) (*api.SKUVersion, error) {
-	q, err := newPost(skuPath(sku), "", settings)
+	req, err := newPost(skuPath(sku), "", settings)
 	if err != nil {
 		return nil, err
 	}
-	q.method = http.MethodPatch
-	return writeUnbatched[api.SKUVersion](ctx, s.c, "change", q)
+	req.method = http.MethodPatch
+	return writeUnbatched[api.SKUVersion](ctx, s.c, "change", req)
 }
 
 // Restock adds received units to a SKU.
@@ -105,11 +105,11 @@ func (s *Stock) Resume(ctx context.Context, key, sku string) (*api.SKUVersion, e
 }
 
 func (s *Stock) postSKUOperation(ctx context.Context, op, key, sku string, document any) (*api.SKUVersion, error) {
-	q, err := newPost(skuPath(sku)+"/"+op, cmp.Or(key, NewKey()), document)
+	req, err := newPost(skuPath(sku)+"/"+op, cmp.Or(key, NewKey()), document)
 	if err != nil {
 		return nil, err
 	}
-	return writeUnbatched[api.SKUVersion](ctx, s.c, op, q)
+	return writeUnbatched[api.SKUVersion](ctx, s.c, op, req)
 }
 
 func skuPath(sku string) string { return "/v1/skus/" + api.SKUSegment(sku) }

@@ -18,7 +18,7 @@ func TestChangedCarts(t *testing.T) {
 		}, final: finalState(Held, 3, 3)},
 		"added unit is also reserved by another key": {calls: []Call{
 			two, changeCall("x", 1, 3, 4, Held, 3), reserveCall("b", 1, 10, 11, Held, "r2"),
-		}, wantViolation: "4 units of s are held"},
+		}, wantViolation: "4 units of s are reserved or sold"},
 		"added unit is missing from a read": {calls: []Call{
 			two, changeCall("x", 1, 3, 4, Held, 3), readWithUnits(5, 6, Held, 2),
 		}, wantViolation: "key a"},
@@ -33,7 +33,7 @@ func TestChangedCarts(t *testing.T) {
 		}, final: finalState(Held, 2, 3)},
 		"removed unit does not become available": {calls: []Call{
 			reserveCall("a", 3, 1, 2, Held, "r1"), changeCall("x", -1, 3, 4, Held, 2), reserveCall("b", 1, 20, 21, Short, ""),
-		}, wantViolation: "1 units of s were refused"},
+		}, wantViolation: "1 units of s were rejected"},
 		"addition with an unknown outcome justifies a rejection": {calls: []Call{
 			two, changeCall("x", 1, 3, 4, Unknown, 0), reserveCall("b", 1, 10, 11, Short, ""),
 		}},
@@ -42,7 +42,7 @@ func TestChangedCarts(t *testing.T) {
 		}, final: finalState(Held, 2, 3)},
 		"addition is rejected although a unit is available": {calls: []Call{
 			two, changeCall("x", 1, 10, 11, Short, 0),
-		}, wantViolation: "1 units of s were refused"},
+		}, wantViolation: "1 units of s were rejected"},
 		"stored rejection is replayed after units were released": {calls: []Call{
 			one, reserveCall("b", 2, 3, 4, Held, "r2"), changeCall("x", 1, 5, 6, Unknown, 0), actionCall(Cancel, "b", "r2", 7, 8, Canceled), changeCall("x", 1, 20, 21, Short, 0),
 		}},

@@ -54,7 +54,8 @@ func (v Violation) String() string {
 	b.WriteString(v.What)
 	for _, c := range v.Calls {
 		fmt.Fprintf(&b, "\n  %9.3f to %9.3f s  client %d at %s: %s %s, %d of %s%s: %s %s",
-			c.Begin.Seconds(), c.End.Seconds(), c.Client, c.Server, c.Kind, c.Key, c.Units, c.SKU, c.formatOptionalFields(), c.Outcome, c.ID)
+			c.Begin.Seconds(), c.End.Seconds(), c.Client, c.Server, c.Kind, c.Key,
+			c.Units, c.SKU, c.formatOptionalFields(), c.Outcome, c.ID)
 	}
 	return b.String()
 }
@@ -98,7 +99,8 @@ type Report struct {
 
 // String summarizes the report in one line.
 func (r Report) String() string {
-	return fmt.Sprintf("%d calls, %d of them without a known outcome; %d keys and %d refusals; done were %v; SKUs with an order of all calls: %v, undecided: %v; %d violations",
+	return fmt.Sprintf("%d calls, %d of them with an unknown outcome; %d keys and %d rejections; succeeded: %v; "+
+		"linearized SKUs: %v, undecided: %v; %d violations",
 		r.Calls, r.Open, r.Keys, r.Refusals, r.Done, r.Ordered, r.Undecided, len(r.Violations))
 }
 
@@ -153,10 +155,11 @@ func (c *checker) checkCall(call *Call) {
 		c.report.Done[call.Kind]++
 	}
 	if call.hasInvalidResponse() {
-		c.addViolation([]Call{*call}, "%s of key %s was answered %q, which is no answer: %s", call.Kind, call.Key, call.Outcome, call.Note)
+		c.addViolation([]Call{*call}, "%s of key %s got an invalid response with the outcome %q: %s",
+			call.Kind, call.Key, call.Outcome, call.Note)
 	}
 	if call.Kind == Extend && call.Outcome == Held && call.Expires != 0 && call.Expires+c.rules.Late < call.Begin+call.TTL {
-		c.addViolation([]Call{*call}, "key %s was extended for less than was asked for", call.Key)
+		c.addViolation([]Call{*call}, "key %s was extended by less than requested", call.Key)
 	}
 }
 
@@ -183,7 +186,7 @@ func (c *checker) checkKey(key string, calls []Call, final *Final) {
 		all = append(slices.Clone(calls), finalReads(calls, final, max(c.end, final.At))...)
 	}
 	if !porcupine.CheckOperations(keyModel(&c.rules), toOperations(all)) {
-		c.addViolation(all, "no reservation could have given these answers to key %s", key)
+		c.addViolation(all, "the calls of key %s are not linearizable", key)
 	}
 	if h, mayExist := holdFromCalls(key, all, c.rules.Slack, c.end); mayExist {
 		c.holds[h.sku] = append(c.holds[h.sku], h.splitByCartChanges(calls)...)
@@ -193,7 +196,8 @@ func (c *checker) checkKey(key string, calls []Call, final *Final) {
 	for _, call := range calls {
 		if call.Outcome == Short {
 			c.report.Refusals++
-			c.rejections[call.SKU] = append(c.rejections[call.SKU], stockRejection{call, earliestDecisionTime(&call, calls) - c.rules.Stale})
+			periodStart := earliestDecisionTime(&call, calls) - c.rules.Stale
+			c.rejections[call.SKU] = append(c.rejections[call.SKU], stockRejection{call, periodStart})
 		}
 	}
 }
@@ -221,14 +225,16 @@ func (c *checker) checkSKU(sku string) {
 	for _, l := range minTakenLevels(holds, changes) {
 		if l.units > stock {
 			_, upper := stockBoundsAt(stock, changes, l.at)
-			c.addViolation(nil, "%d units of %s are held at %v, and there are %d", l.units-stock+upper, sku, l.at, upper)
+			c.addViolation(nil, "%d units of %s are reserved or sold at %v, but the stock is at most %d",
+				l.units-stock+upper, sku, l.at, upper)
 			break
 		}
 	}
 	taken := maxTakenLevels(holds, changes)
 	for _, r := range c.rejections[sku] {
 		if available := stock - peakLevel(taken, r.periodStart, r.call.End); available >= r.call.Units {
-			c.addViolation([]Call{r.call}, "%d units of %s were refused, and at least %d were left all the time", r.call.Units, sku, available)
+			c.addViolation([]Call{r.call}, "%d units of %s were rejected, but at least %d were available throughout",
+				r.call.Units, sku, available)
 		}
 	}
 	c.linearizeSKU(sku, holds, c.rejections[sku])
@@ -257,7 +263,8 @@ func (c *checker) linearizeSKU(sku string, holds []unitHold, rejections []stockR
 	case porcupine.Unknown:
 		c.report.Undecided = append(c.report.Undecided, sku)
 	case porcupine.Illegal:
-		c.addViolation(nil, "there is no order of %d reservations and %d refusals of %s", len(holds), len(rejections), sku)
+		c.addViolation(nil, "the %d reservations and %d rejections of %s are not linearizable",
+			len(holds), len(rejections), sku)
 	}
 }
 
@@ -286,13 +293,15 @@ func (c *checker) checkFinalState(sku string, final *Final) {
 		}
 	}
 	if taken := final.Taken[sku]; taken < lower || taken > upper {
-		c.addViolation(nil, "in the end %d units of %s are held or sold; clients were told %d to %d", taken, sku, lower, upper)
+		c.addViolation(nil, "in the end %d units of %s are reserved or committed, but the responses imply %d to %d",
+			taken, sku, lower, upper)
 	}
 	onHand, known := final.OnHand[sku]
 	lower, upper = stockBoundsAt(c.rules.Stock[sku], c.changes[sku], forever-1)
 	lower, upper = lower-maxShipped, upper-minShipped
 	if known && (onHand < lower || onHand > upper) {
-		c.addViolation(nil, "in the end there are %d units of %s; clients were told %d to %d", onHand, sku, lower, upper)
+		c.addViolation(nil, "in the end %d units of %s are on hand, but the responses imply %d to %d",
+			onHand, sku, lower, upper)
 	}
 }
 

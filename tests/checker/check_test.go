@@ -83,13 +83,13 @@ func TestHistories(t *testing.T) {
 		}},
 		"oversold": {calls: []Call{
 			reserveCall("a", 2, 1, 2, Held, "r1"), reserveCall("b", 2, 3, 4, Held, "r2"),
-		}, wantViolation: "4 units of s are held"},
+		}, wantViolation: "4 units of s are reserved or sold"},
 		"units are reserved during a concurrent cancel": {calls: []Call{
 			reserveCall("a", 3, 1, 2, Held, "r1"), actionCall(Cancel, "a", "r1", 3, 9, Canceled), reserveCall("b", 3, 4, 5, Held, "r2"),
 		}},
 		"rejection although enough units are available": {calls: []Call{
 			reserveCall("a", 1, 1, 2, Held, "r1"), reserveCall("b", 2, 10, 11, Short, ""),
-		}, wantViolation: "2 units of s were refused"},
+		}, wantViolation: "2 units of s were rejected"},
 		"unknown outcome justifies a rejection": {calls: []Call{
 			reserveCall("a", 2, 1, 2, Unknown, ""), reserveCall("b", 2, 10, 11, Short, ""),
 		}},
@@ -98,7 +98,7 @@ func TestHistories(t *testing.T) {
 		}},
 		"rejection long after units were released": {calls: []Call{
 			reserveCall("a", 3, 1, 2, Held, "r1"), actionCall(Cancel, "a", "r1", 3, 4, Canceled), reserveCall("b", 2, 10, 12, Short, ""),
-		}, wantViolation: "2 units of s were refused"},
+		}, wantViolation: "2 units of s were rejected"},
 		"oversold by an attempt with an unknown outcome": {calls: []Call{
 			reserveCall("a", 3, 20, 21, Held, "r1"), reserveCall("b", 3, 30, 90, Short, ""), actionCall(Cancel, "a", "r1", 22, 24, Canceled),
 			reserveCall("c", 3, 40, 80, Unknown, ""), reserveCall("d", 3, 60, 61, Held, "r2"), reserveCall("c", 3, 62, 63, Held, "r3"),
@@ -121,7 +121,7 @@ func TestHistories(t *testing.T) {
 		}, wantViolation: "key a"},
 		"units are reserved again before the expiry": {calls: []Call{
 			withExpiry(reserveCall("a", 3, 1, 2, Held, "r1"), 10), reserveCall("b", 3, 4, 5, Held, "r2"), actionCall(Read, "a", "r1", 12, 13, Expired),
-		}, wantViolation: "6 units of s are held"},
+		}, wantViolation: "6 units of s are reserved or sold"},
 		"confirmed after the expiry": {calls: []Call{
 			withExpiry(reserveCall("a", 1, 1, 2, Held, "r1"), 10), actionCall(Read, "a", "r1", 12, 13, Expired), actionCall(Confirm, "a", "r1", 15, 16, Sold),
 		}, wantViolation: "key a"},
@@ -384,7 +384,7 @@ func TestNonLinearizableSKUIsDetected(t *testing.T) {
 	}
 	rules.Patience = time.Minute
 	r := Check(calls, rules, nil)
-	if len(r.Violations) != 1 || !strings.Contains(r.Violations[0].What, "no order") {
+	if len(r.Violations) != 1 || !strings.Contains(r.Violations[0].What, "rejections of s are not linearizable") {
 		t.Errorf("got the report %v with %v, want one violation because there is no linearization", r, r.Violations)
 	}
 	rules.Stock["s"] = 3 // With one more unit, x should not have been rejected.
@@ -397,20 +397,20 @@ func TestNonLinearizableSKUIsDetected(t *testing.T) {
 func TestCorruptedHistoriesAreDetected(t *testing.T) {
 	const plenty = 150
 	changes := map[string]func(c *Call) bool{
-		"another id": func(c *Call) bool {
+		"different ID": func(c *Call) bool {
 			c.ID += "x"
 			return c.Kind != Reserve && c.ID != "x" && c.Outcome != Unknown && c.Outcome != Refused
 		},
-		"a lost hold":       func(c *Call) bool { c.Outcome = Expired; return c.Kind == Confirm && c.Outcome != Unknown },
-		"sold instead":      func(c *Call) bool { was := c.Outcome; c.Outcome = Sold; return c.Kind == Cancel && was == Canceled },
-		"more than was had": func(c *Call) bool { c.Units += plenty; return c.Kind == Reserve && c.Outcome == Held },
-		"half the time":     func(c *Call) bool { c.Expires -= c.TTL / 2; return c.Kind == Extend && c.Outcome == Held },
-		"one unit less":     func(c *Call) bool { c.Has--; return c.Has > 0 },
-		"one more wanted":   func(c *Call) bool { c.Units++; return c.Kind == Change && c.Outcome == Held && c.Units != 0 },
-		"one more is back":  func(c *Call) bool { c.Units++; return c.Kind == Return && (c.Outcome == Sold || c.Outcome == Returned) },
-		"no answer":         func(c *Call) bool { c.Outcome = ""; return true },
-		"three restocked":   func(c *Call) bool { c.Units += 3; return c.Kind == Restock && c.Outcome == Done },
-		"less is taken":     func(c *Call) bool { c.Units -= 3; return c.Kind == Adjust && c.Outcome == Done },
+		"confirm finds it expired": func(c *Call) bool { c.Outcome = Expired; return c.Kind == Confirm && c.Outcome != Unknown },
+		"sold instead of canceled": func(c *Call) bool { was := c.Outcome; c.Outcome = Sold; return c.Kind == Cancel && was == Canceled },
+		"more than the stock":      func(c *Call) bool { c.Units += plenty; return c.Kind == Reserve && c.Outcome == Held },
+		"extended by half":         func(c *Call) bool { c.Expires -= c.TTL / 2; return c.Kind == Extend && c.Outcome == Held },
+		"one unit missing":         func(c *Call) bool { c.Has--; return c.Has > 0 },
+		"larger change":            func(c *Call) bool { c.Units++; return c.Kind == Change && c.Outcome == Held && c.Units != 0 },
+		"larger return":            func(c *Call) bool { c.Units++; return c.Kind == Return && (c.Outcome == Sold || c.Outcome == Returned) },
+		"empty outcome":            func(c *Call) bool { c.Outcome = ""; return true },
+		"larger restock":           func(c *Call) bool { c.Units += 3; return c.Kind == Restock && c.Outcome == Done },
+		"larger removal":           func(c *Call) bool { c.Units -= 3; return c.Kind == Adjust && c.Outcome == Done },
 	}
 	for name, change := range changes {
 		t.Run(name, func(t *testing.T) {

@@ -32,10 +32,10 @@ func TestExtensions(t *testing.T) {
 		}, wantViolation: "key a"},
 		"units are reserved again before the new time": {calls: []Call{
 			reserveAllUnits(), extendCall(10, 11, 30, 41, Held), reserveCall("b", 3, 30, 31, Held, "r2"), readWithExpiry(45, 46, 41, Expired),
-		}, wantViolation: "6 units of s are held"},
+		}, wantViolation: "6 units of s are reserved or sold"},
 		"units are reserved again before a new time that only a read shows": {calls: []Call{
 			reserveAllUnits(), extendCall(10, 11, 30, 0, Unknown), reserveCall("b", 3, 30, 31, Held, "r2"), readWithExpiry(45, 46, 41, Expired),
-		}, wantViolation: "6 units of s are held"},
+		}, wantViolation: "6 units of s are reserved or sold"},
 		"unknown extension had no effect": {calls: []Call{
 			reserveAllUnits(), extendCall(10, 11, 30, 0, Unknown), readWithExpiry(22, 23, 20, Expired), reserveCall("b", 3, 25, 26, Held, "r2"),
 		}},
@@ -77,7 +77,7 @@ func TestExtensions(t *testing.T) {
 		}},
 		"extended by less than requested": {calls: []Call{
 			reserveAllUnits(), extendCall(10, 11, 30, 38, Held),
-		}, wantViolation: "for less than was asked for"},
+		}, wantViolation: "by less than requested"},
 		"extended by more than requested": {calls: []Call{
 			reserveAllUnits(), extendCall(10, 11, 30, 43, Held),
 		}, wantViolation: "key a"},
@@ -101,7 +101,7 @@ func TestExtensions(t *testing.T) {
 		}, final: &Final{Taken: map[string]int{"s": 3}}},
 		"sold within the new time after another key had the units": {calls: []Call{
 			reserveAllUnits(), extendCall(10, 11, 30, 41, Held), reserveCall("b", 3, 25, 26, Held, "r2"), actionCall(Confirm, "a", "r1", 30, 31, Sold), actionCall(Cancel, "b", "r2", 27, 28, Canceled),
-		}, wantViolation: "6 units of s are held"},
+		}, wantViolation: "6 units of s are reserved or sold"},
 		"final state is expired before the new time": {calls: []Call{
 			reserveAllUnits(), extendCall(10, 11, 100, 111, Held),
 		}, final: &Final{At: millis(50), Status: map[string]Outcome{"r1": Expired}, Taken: map[string]int{"s": 0}}, wantViolation: "key a"},
@@ -142,12 +142,12 @@ func TestInvalidResponseIsViolation(t *testing.T) {
 	odd.Note = `200 "{}"`
 	checkHistories(t, map[string]historyCase{
 		"invalid outcome":   {calls: []Call{reserveAllUnits(), odd}, wantViolation: `200 "{}"`},
-		"empty outcome":     {calls: []Call{reserveAllUnits(), actionCall(Cancel, "a", "r1", 3, 4, "")}, wantViolation: `answered "", which is no answer`},
-		"undefined outcome": {calls: []Call{reserveAllUnits(), actionCall(Cancel, "a", "r1", 3, 4, "perhaps")}, wantViolation: `answered "perhaps"`},
+		"empty outcome":     {calls: []Call{reserveAllUnits(), actionCall(Cancel, "a", "r1", 3, 4, "")}, wantViolation: `invalid response with the outcome ""`},
+		"undefined outcome": {calls: []Call{reserveAllUnits(), actionCall(Cancel, "a", "r1", 3, 4, "perhaps")}, wantViolation: `outcome "perhaps"`},
 	})
 	for _, o := range []Outcome{Canceled, Held} { // The cancellation may or may not have taken effect.
 		r := Check([]Call{reserveAllUnits(), odd, actionCall(Read, "a", "r1", 5, 6, o)}, defaultRules, nil)
-		if len(r.Violations) != 1 || !strings.Contains(r.Violations[0].What, "no answer") || r.Open != 1 {
+		if len(r.Violations) != 1 || !strings.Contains(r.Violations[0].What, "invalid response") || r.Open != 1 {
 			t.Errorf("got the report %v with %v, want one invalid response and one unknown outcome", r, r.Violations)
 		}
 	}

@@ -59,7 +59,10 @@ const (
 )
 
 // knownOutcomes lists all defined outcomes. Check treats any other value like Invalid.
-var knownOutcomes = []Outcome{Unknown, NotDone, Held, Sold, Returned, Canceled, Expired, Short, Refused, NotFound, NotSold, Done, Odd}
+var knownOutcomes = []Outcome{
+	Unknown, NotDone, Held, Sold, Returned, Canceled, Expired,
+	Short, Refused, NotFound, NotSold, Done, Odd,
+}
 
 // Call is one request and its response. Times are relative to the start of the recorder.
 type Call struct {

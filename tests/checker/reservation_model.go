@@ -37,8 +37,9 @@ type storedResult struct {
 
 func (r *reservationState) equal(other *reservationState) bool {
 	return r.status == other.status && r.id == other.id && r.units == other.units &&
-		r.originalExpiry == other.originalExpiry && r.earliestExpiry == other.earliestExpiry && r.maybeExtended == other.maybeExtended &&
-		r.cartChanged == other.cartChanged && r.shippedUnits == other.shippedUnits && slices.Equal(r.storedResults, other.storedResults)
+		r.originalExpiry == other.originalExpiry && r.earliestExpiry == other.earliestExpiry &&
+		r.maybeExtended == other.maybeExtended && r.cartChanged == other.cartChanged &&
+		r.shippedUnits == other.shippedUnits && slices.Equal(r.storedResults, other.storedResults)
 }
 
 // keyModel returns a model of how the calls of one key change its reservation. A reservation may expire any time
@@ -140,7 +141,8 @@ func (r reservationState) afterReserve(c *Call) []reservationState {
 // afterRejectedShipOrReturn returns the unchanged state if it justifies the rejection of a shipment or return.
 // Otherwise, it returns nil.
 func (r reservationState) afterRejectedShipOrReturn(c *Call, rules *Rules) []reservationState {
-	if c.Outcome == NotSold && r.status != Sold || (c.Outcome == Canceled || c.Outcome == Expired) && r.matchResponse(c, rules.Slack) {
+	reportsEnded := c.Outcome == Canceled || c.Outcome == Expired
+	if (c.Outcome == NotSold && r.status != Sold) || (reportsEnded && r.matchResponse(c, rules.Slack)) {
 		return []reservationState{r}
 	}
 	return nil
@@ -242,7 +244,8 @@ func (r *reservationState) isValidExtension(c *Call, rules *Rules) bool {
 	if c.Expires == 0 || r.earliestExpiry == 0 {
 		return true
 	}
-	return c.Expires == r.earliestExpiry || c.Expires > r.earliestExpiry && (r.maybeExtended || c.Expires <= c.End+c.TTL+rules.Slack)
+	withinRequestedTTL := c.Expires <= c.End+c.TTL+rules.Slack
+	return c.Expires == r.earliestExpiry || (c.Expires > r.earliestExpiry && (r.maybeExtended || withinRequestedTTL))
 }
 
 func (r *reservationState) hasApplied(c *Call) bool {

@@ -99,26 +99,26 @@ func TestReturnedUnits(t *testing.T) {
 		"reserved again": {calls: afterSale(returnCall("x", 2, 10, 20, Sold, 1), reserveCall("b", 2, 11, 12, Held, "r2"))},
 		"reserved again before the return": {calls: afterSale(
 			reserveCall("b", 2, 5, 6, Held, "r2"), returnCall("x", 2, 10, 20, Sold, 1),
-		), wantViolation: "5 units of s are held"},
+		), wantViolation: "5 units of s are reserved or sold"},
 		"more units are reserved than were returned": {calls: afterSale(
 			returnCall("x", 1, 10, 20, Sold, 2), reserveCall("b", 2, 30, 31, Held, "r2"),
-		), wantViolation: "4 units of s are held"},
+		), wantViolation: "4 units of s are reserved or sold"},
 		"reserved again after an unknown return": {calls: afterSale(
 			returnCall("x", 2, 10, 20, Unknown, 0), reserveCall("b", 2, 30, 31, Held, "r2"),
 		)},
 		"reserved again after an unexecuted return": {calls: afterSale(
 			returnCall("x", 2, 10, 20, NotDone, 0), reserveCall("b", 2, 30, 31, Held, "r2"),
-		), wantViolation: "5 units of s are held"},
+		), wantViolation: "5 units of s are reserved or sold"},
 		"rejection during the return":                {calls: afterSale(returnCall("x", 2, 10, 20, Sold, 1), reserveCall("b", 2, 18, 19, Short, ""))},
 		"rejection soon after the return":            {calls: afterSale(returnCall("x", 2, 10, 20, Sold, 1), reserveCall("b", 2, 24, 30, Short, ""))},
-		"rejection long after the return":            {calls: afterSale(returnCall("x", 2, 10, 20, Sold, 1), reserveCall("b", 2, 27, 30, Short, "")), wantViolation: "2 units of s were refused"},
+		"rejection long after the return":            {calls: afterSale(returnCall("x", 2, 10, 20, Sold, 1), reserveCall("b", 2, 27, 30, Short, "")), wantViolation: "2 units of s were rejected"},
 		"rejection of more units than were returned": {calls: afterSale(returnCall("x", 2, 10, 20, Sold, 1), reserveCall("b", 3, 27, 30, Short, ""))},
 		"rejection after an unknown return": {calls: afterSale(
 			returnCall("x", 2, 10, 20, Unknown, 0), reserveCall("b", 2, 27, 30, Short, ""),
 		)},
 		"rejection long after a retried return": {calls: afterSale(
 			returnCall("x", 2, 10, 20, Unknown, 0), returnCall("x", 2, 12, 15, Sold, 1), reserveCall("b", 2, 27, 30, Short, ""),
-		), wantViolation: "2 units of s were refused"},
+		), wantViolation: "2 units of s were rejected"},
 	})
 }
 
@@ -136,7 +136,7 @@ func TestNonLinearizableReturnIsDetected(t *testing.T) {
 	}
 	rules.Patience = time.Minute
 	r := Check(calls, rules, nil)
-	if len(r.Violations) != 1 || !strings.Contains(r.Violations[0].What, "no order") {
+	if len(r.Violations) != 1 || !strings.Contains(r.Violations[0].What, "rejections of s are not linearizable") {
 		t.Errorf("got the report %v with %v, want one violation because there is no linearization", r, r.Violations)
 	}
 	calls[2].Units, calls[2].Has = 1, 2 // Only one unit is returned, and b reserves it.

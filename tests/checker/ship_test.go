@@ -22,9 +22,9 @@ func withOnHand(f *Final, units int) *Final {
 func TestShipments(t *testing.T) {
 	checkHistories(t, map[string]historyCase{
 		"shipped":                                {calls: afterSale(shipCall(5, 6, Sold, 3), shipCall(7, 8, Sold, 3)), final: withOnHand(finalState(Sold, 3, 0), 0)},
-		"shipped but still on hand":              {calls: afterSale(shipCall(5, 6, Sold, 3)), final: withOnHand(finalState(Sold, 3, 0), 3), wantViolation: "in the end there are 3 units"},
-		"shipped but still committed":            {calls: afterSale(shipCall(5, 6, Sold, 3)), final: withOnHand(finalState(Sold, 3, 3), 0), wantViolation: "in the end 3 units of s are held or sold"},
-		"not shipped but no longer on hand":      {calls: afterSale(shipCall(5, 6, NotDone, 0)), final: withOnHand(finalState(Sold, 3, 3), 0), wantViolation: "in the end there are 0 units"},
+		"shipped but still on hand":              {calls: afterSale(shipCall(5, 6, Sold, 3)), final: withOnHand(finalState(Sold, 3, 0), 3), wantViolation: "in the end 3 units of s are on hand"},
+		"shipped but still committed":            {calls: afterSale(shipCall(5, 6, Sold, 3)), final: withOnHand(finalState(Sold, 3, 3), 0), wantViolation: "in the end 3 units of s are reserved or committed"},
+		"not shipped but no longer on hand":      {calls: afterSale(shipCall(5, 6, NotDone, 0)), final: withOnHand(finalState(Sold, 3, 3), 0), wantViolation: "in the end 0 units of s are on hand"},
 		"unknown shipment had no effect":         {calls: afterSale(shipCall(5, 6, Unknown, 0)), final: withOnHand(finalState(Sold, 3, 3), 3)},
 		"unknown shipment took effect":           {calls: afterSale(shipCall(5, 6, Unknown, 0)), final: withOnHand(finalState(Sold, 3, 0), 0)},
 		"shipped twice":                          {calls: afterSale(shipCall(5, 6, Sold, 6)), wantViolation: "key a"},
@@ -36,7 +36,7 @@ func TestShipments(t *testing.T) {
 		"shipment after a partial return": {
 			calls: afterSale(returnCall("x", 1, 5, 6, Sold, 2), shipCall(7, 8, Sold, 2)), final: withOnHand(finalState(Sold, 2, 0), 1),
 		},
-		"shipped units are reserved again": {calls: afterSale(shipCall(5, 6, Sold, 3), reserveCall("b", 1, 7, 8, Held, "r2")), wantViolation: "4 units of s are held"},
+		"shipped units are reserved again": {calls: afterSale(shipCall(5, 6, Sold, 3), reserveCall("b", 1, 7, 8, Held, "r2")), wantViolation: "4 units of s are reserved or sold"},
 		"count finds an extra unit":        {calls: afterSale(stockCall(Count, "x", 1, 5, 6, Done)), final: withOnHand(finalState(Sold, 3, 3), 4)},
 	})
 }
