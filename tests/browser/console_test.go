@@ -29,21 +29,21 @@ import (
 var update = flag.Bool("update", false, "write the pictures of the README")
 
 const (
-	patience = 30 * time.Second // for anything that is waited for
-	demoSKU  = "aurora-sneaker" // the first that the demo sells
+	waitTimeout = 30 * time.Second // for anything that is waited for
+	demoSKU     = "aurora-sneaker" // the first that the demo sells
 )
 
-// said are answers that the page tells in its own words: a file that can't be read, a token that is needed, an outage.
-var said = regexp.MustCompile(`status of (400|401|403|404|412|503) `)
+// expectedNetworkErrors are answers that the page tells in its own words: a file that can't be read, a token that is needed, an outage.
+var expectedNetworkErrors = regexp.MustCompile(`status of (400|401|403|404|412|503) `)
 
-// views are how the pages are looked at.
-var views = []struct {
+// viewModes are how the pages are looked at.
+var viewModes = []struct {
 	name, scheme  string
 	width, height int64
 }{{"light", "light", 1440, 900}, {"dark", "dark", 1440, 900}, {"contrast", "contrast", 1440, 900}, {"phone", "light", 375, 700}}
 
-// pages are the pages, with a condition that is true once there is something on them.
-var pages = []struct{ name, path, ready string }{
+// consolePages are the pages, with a condition that is true once there is something on them.
+var consolePages = []struct{ name, path, ready string }{
 	{"sale", "/#/", `document.querySelector('.hero .number')?.textContent && document.querySelectorAll('.figure canvas').length === 3`},
 	{"sku", "/#/sku/" + demoSKU, `document.querySelectorAll('.bucket').length === 4 && document.querySelector('.hero .number').textContent`},
 	{"skus", "/#/skus", `document.querySelectorAll('.names tbody tr').length > 2`},
@@ -62,49 +62,49 @@ var pages = []struct{ name, path, ready string }{
 // TestConsole looks at each page in each view while a demo sells, and uses what can be used. Pictures
 // are in the directory CONSOLE_PICTURES, if that is set.
 func TestConsole(t *testing.T) {
-	b := open(t, startDemo(t, "--demo"))
-	for _, v := range views {
-		b.view(v.scheme, v.width, v.height)
-		for _, p := range pages {
+	b := openBrowser(t, startDevCluster(t, "--demo"))
+	for _, v := range viewModes {
+		b.setViewMode(v.scheme, v.width, v.height)
+		for _, p := range consolePages {
 			b.visit(p.path, p.ready)
-			b.picture(v.name + "-" + p.name)
-			b.accessible(v.name + " " + p.name)
+			b.screenshotPage(v.name + "-" + p.name)
+			b.checkAccessibility(v.name + " " + p.name)
 			if wide := eval[int](b, `document.documentElement.scrollWidth - innerWidth`); wide > 0 {
 				t.Errorf("%s %s is %d pixels too wide", v.name, p.name, wide)
 			}
 		}
 	}
-	b.view("light", 1280, 900)
+	b.setViewMode("light", 1280, 900)
 	for _, use := range []struct {
 		name string
 		do   func()
-	}{{"numbers", b.numbers}, {"after", b.after}, {"find", b.find}, {"pre-orders", b.preorders}, {"keyboard", b.keyboard}, {"files", b.files}, {"imports", b.imports}, {"handoff", b.handoff}, {"changes", b.changes}, {"reference", b.reference}, {"kill", b.kill}, {"token", b.token}, {"public manual", b.publicManual}} {
+	}{{"numbers", b.checkSKUPage}, {"after", b.checkSaleReview}, {"find", b.checkOrderLookup}, {"pre-orders", b.checkPreorders}, {"keyboard", b.checkKeyboardAccess}, {"files", b.checkStockFiles}, {"imports", b.checkImportMapping}, {"handoff", b.checkLeadershipTransfer}, {"changes", b.checkSKUAndNodeChanges}, {"reference", b.checkReferenceLinks}, {"kill", b.checkNodeFailures}, {"token", b.checkTokenSignIn}, {"public manual", b.checkPublicManual}} {
 		t.Run(use.name, func(t *testing.T) { b.t = t; use.do() })
 	}
 	b.t = t
 }
 
-// TestQuiet looks at a cluster that sells nothing.
-func TestQuiet(t *testing.T) {
-	b := open(t, startDemo(t))
-	b.view("light", 1280, 900)
+// TestIdleCluster looks at a cluster that sells nothing.
+func TestIdleCluster(t *testing.T) {
+	b := openBrowser(t, startDevCluster(t))
+	b.setViewMode("light", 1280, 900)
 	b.visit("/#/", `document.querySelector('.empty h1').textContent === 'No sales activity right now'`)
-	b.picture("light-quiet")
-	b.accessible("quiet")
+	b.screenshotPage("light-quiet")
+	b.checkAccessibility("quiet")
 }
 
 // numbers: what the page says of a SKU is what the API says.
-func (b *browser) numbers() {
+func (b *browser) checkSKUPage() {
 	for i, quantity := range []int{3, 4} {
 		body := fmt.Sprintf(`{"sku":"demo","quantity":%d,"buyer_id":"ann"}`, quantity)
 		var held struct{ ID string }
-		b.api("POST", b.selling+"/v1/reservations", body, &held)
+		b.callAPI("POST", b.dataURL+"/v1/reservations", body, &held)
 		if i == 0 {
-			b.api("POST", b.selling+"/v1/reservations/"+held.ID+"/confirm", "", nil)
+			b.callAPI("POST", b.dataURL+"/v1/reservations/"+held.ID+"/confirm", "", nil)
 		}
 	}
 	var sku struct{ Available, Reserved, Committed int }
-	b.api("GET", b.url+"/v1/skus/demo?consistency=strong", "", &sku)
+	b.callAPI("GET", b.adminURL+"/v1/skus/demo?consistency=strong", "", &sku)
 	b.visit("/#/sku/demo", fmt.Sprintf(`[...document.querySelectorAll('.legend.big b')].slice(0, 3).map((e) => e.textContent).join() === '%d,%d,%d'`, sku.Committed, sku.Reserved, sku.Available))
 	if sku.Committed != 3 || sku.Reserved != 4 {
 		b.t.Errorf("the API says %+v", sku)
@@ -112,20 +112,20 @@ func (b *browser) numbers() {
 	// What ann holds is found, and freed with a reason.
 	b.do(chromedp.SendKeys(chromedp.CSS(`input[name=buyer]`), "ann\r"), chromedp.Click(chromedp.CSS(`tbody button`)),
 		chromedp.SendKeys(chromedp.CSS(`dialog input[name=reason]`), "a test\r"))
-	b.wait(`document.querySelectorAll('.legend.big b')[1].textContent === '0'`)
+	b.waitFor(`document.querySelectorAll('.legend.big b')[1].textContent === '0'`)
 }
 
 // after: what the page says of a sale is what the API says, and who paused it is in it.
-func (b *browser) after() {
-	b.api("POST", b.url+"/v1/skus/demo/pause", "", nil)
-	b.api("POST", b.url+"/v1/skus/demo/resume", "", nil)
+func (b *browser) checkSaleReview() {
+	b.callAPI("POST", b.adminURL+"/v1/skus/demo/pause", "", nil)
+	b.callAPI("POST", b.adminURL+"/v1/skus/demo/resume", "", nil)
 	var sale struct {
 		Data []struct {
 			Held, Sold, Freed int
 			Answers           map[string]int
 		}
 	}
-	b.api("GET", b.url+"/v1/skus/demo/history?step=3600", "", &sale)
+	b.callAPI("GET", b.adminURL+"/v1/skus/demo/history?step=3600", "", &sale)
 	if len(sale.Data) == 0 || sale.Data[0].Held != 7 || sale.Data[0].Sold != 3 || sale.Data[0].Answers["ok"] != 2 {
 		b.t.Fatalf("the API says %+v", sale)
 	}
@@ -133,29 +133,29 @@ func (b *browser) after() {
 	// The default period ends with the minute of the last request, which can be before the pause.
 	since := time.Now().Add(-10 * time.Minute).UTC().Format(time.RFC3339)
 	b.visit("/#/after/demo?since="+since, `['Paused', 'Resumed'].every((what) => [...document.querySelectorAll('.diary td')].some((e) => e.textContent === what))`)
-	b.wait(`[...document.querySelectorAll('.after p')].some((e) => e.textContent.startsWith('Every unit is accounted for'))`)
+	b.waitFor(`[...document.querySelectorAll('.after p')].some((e) => e.textContent.startsWith('Every unit is accounted for'))`)
 }
 
 // preorders: an order that was sold ahead waits until its unit is delivered, and then can go out.
-func (b *browser) preorders() {
-	b.api("PUT", b.url+"/v1/skus/game", `{"on_hand":0,"backorder_limit":3}`, nil)
+func (b *browser) checkPreorders() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/game", `{"on_hand":0,"backorder_limit":3}`, nil)
 	var order struct{ ID string }
-	b.api("POST", b.selling+"/v1/reservations", `{"sku":"game","quantity":1}`, &order)
-	b.api("POST", b.selling+"/v1/reservations/"+order.ID+"/confirm", "", nil)
+	b.callAPI("POST", b.dataURL+"/v1/reservations", `{"sku":"game","quantity":1}`, &order)
+	b.callAPI("POST", b.dataURL+"/v1/reservations/"+order.ID+"/confirm", "", nil)
 	b.visit("/#/sku/game", `document.querySelector('.preorders button')`)
-	b.press("Awaiting stock")
-	b.wait(`document.querySelector('.preorders [role=status]').textContent.startsWith('1 pre-order awaiting stock')`)
-	b.press("Restock")
+	b.clickButton("Awaiting stock")
+	b.waitFor(`document.querySelector('.preorders [role=status]').textContent.startsWith('1 pre-order awaiting stock')`)
+	b.clickButton("Restock")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "1\r"))
-	b.wait(`!document.querySelector('dialog[open]') && document.querySelector('.hero .number').textContent === '3'`)
-	b.press("Ready to ship")
-	b.wait(`document.querySelector('.preorders [role=status]').textContent.startsWith('1 pre-order ready to ship')`)
-	b.picture("light-preorders")
-	b.accessible("pre-orders")
+	b.waitFor(`!document.querySelector('dialog[open]') && document.querySelector('.hero .number').textContent === '3'`)
+	b.clickButton("Ready to ship")
+	b.waitFor(`document.querySelector('.preorders [role=status]').textContent.startsWith('1 pre-order ready to ship')`)
+	b.screenshotPage("light-preorders")
+	b.checkAccessibility("pre-orders")
 }
 
 // keyboard: everything can be reached and used without a mouse.
-func (b *browser) keyboard() {
+func (b *browser) checkKeyboardAccess() {
 	b.visit("/#/sku/demo", `document.querySelector('.policy dd')`)
 	eval[any](b, `document.activeElement.blur()`)
 	reached := make(map[string]bool)
@@ -176,30 +176,30 @@ func (b *browser) keyboard() {
 		}
 	}
 	b.do(chromedp.KeyEvent("\r"))
-	b.wait(`document.querySelector('.how').textContent.startsWith('Paused')`)
-	b.wait(`document.activeElement.textContent === 'Resume demo' && document.activeElement.ariaDisabled !== 'true'`) // it still has the focus
+	b.waitFor(`document.querySelector('.how').textContent.startsWith('Paused')`)
+	b.waitFor(`document.activeElement.textContent === 'Resume demo' && document.activeElement.ariaDisabled !== 'true'`) // it still has the focus
 	b.do(chromedp.KeyEvent("\r"))
-	b.wait(`document.querySelector('.how').textContent === 'On sale'`)
+	b.waitFor(`document.querySelector('.how').textContent === 'On sale'`)
 }
 
-// handoff has a node lead a shard.
-func (b *browser) handoff() {
-	b.visit("/#/cluster", pages[3].ready)
+// checkLeadershipTransfer has a node lead a shard.
+func (b *browser) checkLeadershipTransfer() {
+	b.visit("/#/cluster", consolePages[3].ready)
 	label := eval[string](b, `(() => { const e = document.querySelector('.follows'); const label = e.ariaLabel; e.click(); return label })()`)
-	b.press("Transfer leadership")
+	b.clickButton("Transfer leadership")
 	var node, shard string
 	if _, err := fmt.Sscanf(label, "Make %s the leader of shard %s", &node, &shard); err != nil {
 		b.t.Fatalf("%q: %v", label, err)
 	}
-	b.wait(fmt.Sprintf(`document.querySelector('[aria-label="%s leads shard %s"]')`, node, shard))
+	b.waitFor(fmt.Sprintf(`document.querySelector('[aria-label="%s leads shard %s"]')`, node, shard))
 }
 
-// changes makes a SKU, restocks it and changes its rules, and looks at one that consists of it; then a node is drained and taken back.
-func (b *browser) changes() {
-	b.visit("/#/skus", pages[2].ready)
-	b.press("Create SKU")
+// checkSKUAndNodeChanges makes a SKU, restocks it and changes its rules, and looks at one that consists of it; then a node is drained and taken back.
+func (b *browser) checkSKUAndNodeChanges() {
+	b.visit("/#/skus", consolePages[2].ready)
+	b.clickButton("Create SKU")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=sku]`), "hat"), chromedp.SendKeys(chromedp.CSS(`dialog input[name=on_hand]`), "5\r"))
-	b.wait(`document.querySelector('.hero .number')?.textContent === '5'`)
+	b.waitFor(`document.querySelector('.hero .number')?.textContent === '5'`)
 	// The answer is lost: the page sends the request again, and the units come in once.
 	eval[any](b, `(() => { const send = fetch; window.fetch = async (path, how) => {
 		const answer = await send(path, how);
@@ -209,149 +209,149 @@ func (b *browser) changes() {
 		window.fetch = send;
 		return new Response('{"code":"outcome-unknown"}', {status: 504});
 	} })()`)
-	b.press("Restock")
+	b.clickButton("Restock")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "7\r"))
-	b.wait(`document.querySelector('.hero .number').textContent === '12'`)
-	b.wait(`window.lostResponse && !document.querySelector('dialog[open]')`) // the page has its answer too
-	b.press("Restock")
+	b.waitFor(`document.querySelector('.hero .number').textContent === '12'`)
+	b.waitFor(`window.lostResponse && !document.querySelector('dialog[open]')`) // the page has its answer too
+	b.clickButton("Restock")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "-2\r")) // they broke
-	b.wait(`document.querySelector('.hero .number').textContent === '10'`)
-	b.press("Edit policy")
-	b.glance("light-policy")
+	b.waitFor(`document.querySelector('.hero .number').textContent === '10'`)
+	b.clickButton("Edit policy")
+	b.screenshotViewport("light-policy")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=low_at]`), "2"), chromedp.SendKeys(chromedp.CSS(`dialog input[name=limit_group]`), "hats"),
 		chromedp.SendKeys(chromedp.CSS(`dialog input[name=max_per_buyer]`), "3\r"))
-	b.wait(`document.querySelectorAll('.policy dd')[1].textContent === '3 across limit group hats'`)
-	b.api("PUT", b.url+"/v1/skus/hats", `{"components":[{"sku":"hat","quantity":5}]}`, nil)
+	b.waitFor(`document.querySelectorAll('.policy dd')[1].textContent === '3 across limit group hats'`)
+	b.callAPI("PUT", b.adminURL+"/v1/skus/hats", `{"components":[{"sku":"hat","quantity":5}]}`, nil)
 	b.visit("/#/sku/hats", `document.querySelector('.hero .number')?.textContent === '2' && [...document.querySelectorAll('main li')].some((e) => e.textContent === '5 hat')`)
-	b.visit("/#/cluster", pages[3].ready)
-	b.press("Drain")
-	b.press("Drain node")
-	b.wait(`document.querySelectorAll('.matrix .leads').length === 4 && !document.querySelector('.matrix tbody tr').querySelector('.leads')`)
-	b.press("Undrain")
-	b.press("Undrain node")
-	b.wait(`![...document.querySelectorAll('.matrix button')].some((e) => e.textContent === 'Undrain')`)
+	b.visit("/#/cluster", consolePages[3].ready)
+	b.clickButton("Drain")
+	b.clickButton("Drain node")
+	b.waitFor(`document.querySelectorAll('.matrix .leads').length === 4 && !document.querySelector('.matrix tbody tr').querySelector('.leads')`)
+	b.clickButton("Undrain")
+	b.clickButton("Undrain node")
+	b.waitFor(`![...document.querySelectorAll('.matrix button')].some((e) => e.textContent === 'Undrain')`)
 }
 
-// press clicks the first button with a text.
-func (b *browser) press(text string) {
+// clickButton clicks the first button with a text.
+func (b *browser) clickButton(text string) {
 	b.t.Helper()
 	b.do(chromedp.Click(chromedp.Search(`//button[text()="` + text + `" and not(@hidden)]`)))
 }
 
-// kill ends a node while the demo sells: the page says so, sales go on, and no unit is lost. Then the node
+// checkNodeFailures ends a node while the demo sells: the page says so, sales go on, and no unit is lost. Then the node
 // comes back, after another was killed too, so that nothing could be sold: the page does not take that for calm.
-func (b *browser) kill() {
-	b.visit("/#/", pages[0].ready)
-	b.wait(`Number(document.querySelector('.value').textContent) > 50`)
+func (b *browser) checkNodeFailures() {
+	b.visit("/#/", consolePages[0].ready)
+	b.waitFor(`Number(document.querySelector('.value').textContent) > 50`)
 	b.do(chromedp.Click(chromedp.CSS(`.nodes button:not([hidden])`)))
-	b.wait(`document.querySelector('#health').className === 'health warning' && document.querySelector('.nodes .bad')?.textContent === 'unreachable'`)
-	b.wait(`Number(document.querySelector('.value').textContent) > 50`)
-	b.picture("light-killed")
-	b.accessible("killed")
-	b.wait(`[...document.querySelectorAll('.audit dd')].map((e) => e.textContent).join() === '0,0'`)
-	b.press("Kill n3")
-	b.wait(`document.querySelector('.how').textContent.match(/^Updated .* ago: .* leader$/) && [...document.querySelectorAll('.audit dd')].map((e) => e.textContent).join() === '–,–'`)
-	b.picture("light-outage")
-	b.accessible("outage")
-	b.press("Start n2")
-	b.press("Start n3")
-	b.wait(`document.querySelector('#health').className === 'health ' && document.querySelector('.how').textContent.match(/^(Sells|Sold) out/)`)
+	b.waitFor(`document.querySelector('#health').className === 'health warning' && document.querySelector('.nodes .bad')?.textContent === 'unreachable'`)
+	b.waitFor(`Number(document.querySelector('.value').textContent) > 50`)
+	b.screenshotPage("light-killed")
+	b.checkAccessibility("killed")
+	b.waitFor(`[...document.querySelectorAll('.audit dd')].map((e) => e.textContent).join() === '0,0'`)
+	b.clickButton("Kill n3")
+	b.waitFor(`document.querySelector('.how').textContent.match(/^Updated .* ago: .* leader$/) && [...document.querySelectorAll('.audit dd')].map((e) => e.textContent).join() === '–,–'`)
+	b.screenshotPage("light-outage")
+	b.checkAccessibility("outage")
+	b.clickButton("Start n2")
+	b.clickButton("Start n3")
+	b.waitFor(`document.querySelector('#health').className === 'health ' && document.querySelector('.how').textContent.match(/^(Sells|Sold) out/)`)
 }
 
 // token: as soon as the cluster has a token, the page asks for one.
-func (b *browser) token() {
-	secret, err := exec.Command(b.program, "token", "create", "boss", "--role", "admin", "--ops-url", b.url).Output()
+func (b *browser) checkTokenSignIn() {
+	secret, err := exec.Command(b.program, "token", "create", "boss", "--role", "admin", "--ops-url", b.adminURL).Output()
 	if err != nil {
 		b.t.Fatal(err)
 	}
 	b.visit("/#/skus", `document.querySelector('#token').open`)
-	b.picture("light-token")
+	b.screenshotPage("light-token")
 	b.do(chromedp.SendKeys(chromedp.CSS(`#token input`), "wrong\r"))
-	b.wait(`document.querySelector('#token').open && document.querySelector('#token-refused').textContent.startsWith('The token was not accepted')`)
+	b.waitFor(`document.querySelector('#token').open && document.querySelector('#token-refused').textContent.startsWith('The token was not accepted')`)
 	b.do(chromedp.SendKeys(chromedp.CSS(`#token input`), strings.TrimSpace(string(secret))+"\r"))
-	b.wait(pages[2].ready)
+	b.waitFor(consolePages[2].ready)
 	// A link for the wall has a token of its own, which only reads: who wants more is asked for another one.
 	b.visit("/#/wall/demo", `document.querySelector('.tiles .number')?.textContent`)
-	b.press("Create read-only link")
-	b.wait(`document.querySelector('main input')?.value.includes('token=')`)
+	b.clickButton("Create read-only link")
+	b.waitFor(`document.querySelector('main input')?.value.includes('token=')`)
 	link := eval[string](b, `(() => { sessionStorage.clear(); return document.querySelector('main input').value })()`)
-	b.visit(strings.TrimPrefix(link, b.url), `document.querySelector('.tiles .number')?.textContent`)
+	b.visit(strings.TrimPrefix(link, b.adminURL), `document.querySelector('.tiles .number')?.textContent`)
 	b.visit("/#/sku/demo", `document.querySelector('.hero .number')?.textContent`)
-	b.shows(" (read)")
-	if says := eval[string](b, `getComputedStyle(document.querySelector('.hero button'), '::after').content`); !strings.Contains(says, "requires admin") {
-		b.t.Errorf("Pause says %s before the click", says)
+	b.waitForText(" (read)")
+	if hint := eval[string](b, `getComputedStyle(document.querySelector('.hero button'), '::after').content`); !strings.Contains(hint, "requires admin") {
+		b.t.Errorf("Pause says %s before the click", hint)
 	}
-	b.glance("light-reads")
-	b.press("Pause demo")
-	b.wait(`document.querySelector('#token').open && document.querySelector('#token-refused').textContent.startsWith('This action requires the admin role')`)
+	b.screenshotViewport("light-reads")
+	b.clickButton("Pause demo")
+	b.waitFor(`document.querySelector('#token').open && document.querySelector('#token-refused').textContent.startsWith('This action requires the admin role')`)
 	b.do(chromedp.SendKeys(chromedp.CSS(`#token input`), strings.TrimSpace(string(secret))+"\r"))
-	b.shows("Signed in as boss (admin)")
-	b.press("Pause demo")
-	b.wait(`document.querySelector('.how').textContent.startsWith('Paused')`)
-	b.press("Sign out")
+	b.waitForText("Signed in as boss (admin)")
+	b.clickButton("Pause demo")
+	b.waitFor(`document.querySelector('.how').textContent.startsWith('Paused')`)
+	b.clickButton("Sign out")
 	b.do(chromedp.WaitVisible(chromedp.CSS(`#token[open]`)))
 }
 
-// reference follows links from the index of the API reference to an operation, and from there to
+// checkReferenceLinks follows links from the index of the API reference to an operation, and from there to
 // another operation on the same page. Each link must scroll its heading to the top of the window.
-func (b *browser) reference() {
+func (b *browser) checkReferenceLinks() {
 	b.visit("/#/docs/reference/README", `document.querySelector('.docs table')`)
 	for _, operation := range []string{"POST /v1/reservations/{id}/confirm", "POST /v1/reservations/{id}/extend"} {
 		b.do(chromedp.Click(chromedp.Search(`//article//td/a[.="` + operation + `"]`)))
-		b.wait(fmt.Sprintf(`[...document.querySelectorAll('.docs :is(h2, h3)')].some((h) => h.textContent === %q && Math.abs(h.getBoundingClientRect().top) < 40)`, operation))
+		b.waitFor(fmt.Sprintf(`[...document.querySelectorAll('.docs :is(h2, h3)')].some((h) => h.textContent === %q && Math.abs(h.getBoundingClientRect().top) < 40)`, operation))
 	}
-	b.glance("light-operation")
-	b.accessible("operation")
+	b.screenshotViewport("light-operation")
+	b.checkAccessibility("operation")
 }
 
-// publicManual checks that the manual needs no token on a cluster with authentication, and that
+// checkPublicManual checks that the manual needs no token on a cluster with authentication, and that
 // leaving the manual asks for one.
-func (b *browser) publicManual() {
+func (b *browser) checkPublicManual() {
 	b.visit("/#/docs/README", `document.querySelector('.docs table') && !document.querySelector('#sign-in').hidden`)
-	b.shows("You are not signed in")
+	b.waitForText("You are not signed in")
 	b.do(chromedp.Click(chromedp.CSS(`.docs a[href="#/docs/concepts"]`)))
-	b.wait(`document.querySelector('.docs h1').textContent === 'Concepts'`)
+	b.waitFor(`document.querySelector('.docs h1').textContent === 'Concepts'`)
 	if eval[bool](b, `document.querySelector('#token').open`) {
 		b.t.Error("the sign-in dialog covers the manual")
 	}
-	b.glance("light-signed-out")
+	b.screenshotViewport("light-signed-out")
 	b.do(chromedp.Click(chromedp.CSS(`nav a[href="#/cluster"]`)))
-	b.wait(`document.querySelector('#token').open`)
+	b.waitFor(`document.querySelector('#token').open`)
 	// This page has a heading "Token", whose anchor must not replace the dialog's ID.
 	b.visit("/#/docs/reference/objects", `document.querySelector('.docs table') && !document.querySelector('#sign-in').hidden`)
 	b.do(chromedp.Click(chromedp.CSS(`#sign-in`)))
-	b.wait(`document.querySelector('dialog#token').open`)
+	b.waitFor(`document.querySelector('dialog#token').open`)
 }
 
-// TestPictures makes those of the README: a sale in which a node was killed and came back.
-func TestPictures(t *testing.T) {
+// TestWriteReadmeScreenshots makes those of the README: a sale in which a node was killed and came back.
+func TestWriteReadmeScreenshots(t *testing.T) {
 	if !*update {
 		t.Skip("only with -update")
 	}
-	b := open(t, startDemo(t, "--demo"))
-	b.view("light", 1200, 900)
-	b.visit("/#/", pages[0].ready)
-	b.wait(`Number(document.querySelector('.hero .number').textContent.replace(',', '')) < 8000`)
-	b.wait(`document.querySelector('.how').textContent.startsWith('Sold out')`)
-	b.wait(`document.querySelector('.hero h1').textContent === 'midnight-vinyl'`) // the browser's start has disturbed the first sale
+	b := openBrowser(t, startDevCluster(t, "--demo"))
+	b.setViewMode("light", 1200, 900)
+	b.visit("/#/", consolePages[0].ready)
+	b.waitFor(`Number(document.querySelector('.hero .number').textContent.replace(',', '')) < 8000`)
+	b.waitFor(`document.querySelector('.how').textContent.startsWith('Sold out')`)
+	b.waitFor(`document.querySelector('.hero h1').textContent === 'midnight-vinyl'`) // the browser's start has disturbed the first sale
 	for _, step := range []struct{ left, do string }{{"18000", "kill"}, {"14000", "start"}, {"5000", ""}} {
-		b.wait(`Number(document.querySelector('.hero .number').textContent.replace(',', '')) < ` + step.left)
+		b.waitFor(`Number(document.querySelector('.hero .number').textContent.replace(',', '')) < ` + step.left)
 		if step.do != "" {
-			b.api("POST", b.url+"/v1/demo/n2/"+step.do, "", nil)
+			b.callAPI("POST", b.adminURL+"/v1/demo/n2/"+step.do, "", nil)
 		}
 	}
 	for _, scheme := range []string{"light", "dark"} {
-		b.view(scheme, 1200, 900)
+		b.setViewMode(scheme, 1200, 900)
 		eval[any](b, `new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))`)
-		b.save(filepath.Join("..", "..", "docs", "console-"+scheme+".png"), chromedp.CaptureScreenshot())
+		b.saveScreenshot(filepath.Join("..", "..", "docs", "console-"+scheme+".png"), chromedp.CaptureScreenshot())
 	}
 }
 
-// demo is a running demo.
-type demo struct{ program, url, selling string }
+// devCluster is a running demo.
+type devCluster struct{ program, adminURL, dataURL string }
 
-// startDemo builds the program and runs a cluster until the test ends. With --demo it sells.
-func startDemo(t *testing.T, flags ...string) demo {
+// startDevCluster builds the program and runs a cluster until the test ends. With --demo it sells.
+func startDevCluster(t *testing.T, flags ...string) devCluster {
 	t.Helper()
 	dir := t.TempDir()
 	program, addresses := filepath.Join(dir, "stockade"), filepath.Join(dir, "addresses")
@@ -375,10 +375,10 @@ func startDemo(t *testing.T, flags ...string) demo {
 			t.Logf("the demo's log:\n%s", log.String())
 		}
 	})
-	var at struct{ HTTP, Ops string }
-	for deadline := time.After(patience); ; {
-		if text, err := os.ReadFile(addresses); err == nil && json.Unmarshal(text, &at) == nil {
-			return demo{program: program, url: "http://" + at.Ops, selling: "http://" + at.HTTP}
+	var addrs struct{ HTTP, Ops string }
+	for deadline := time.After(waitTimeout); ; {
+		if text, err := os.ReadFile(addresses); err == nil && json.Unmarshal(text, &addrs) == nil {
+			return devCluster{program: program, adminURL: "http://" + addrs.Ops, dataURL: "http://" + addrs.HTTP}
 		}
 		select {
 		case <-time.After(50 * time.Millisecond):
@@ -392,14 +392,14 @@ func startDemo(t *testing.T, flags ...string) demo {
 
 // browser is one tab.
 type browser struct {
-	demo
-	t   *testing.T
-	ctx context.Context
-	axe string
+	devCluster
+	t         *testing.T
+	ctx       context.Context
+	axeSource string
 }
 
-// open starts a browser. What a page writes to its console fails the test.
-func open(t *testing.T, d demo) *browser {
+// openBrowser starts a browser. What a page writes to its console fails the test.
+func openBrowser(t *testing.T, d devCluster) *browser {
 	t.Helper()
 	path, err := exec.LookPath("chromium")
 	if err != nil {
@@ -408,11 +408,11 @@ func open(t *testing.T, d demo) *browser {
 	ctx, stop := chromedp.NewExecAllocator(t.Context(), append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox)...)
 	t.Cleanup(stop)
 	ctx, closeTab := chromedp.NewContext(ctx)
-	b := &browser{demo: d, t: t, ctx: ctx, axe: unpack(t, filepath.Join("testdata", "axe-core-4.14.1.min.js.gz"))}
+	b := &browser{devCluster: d, t: t, ctx: ctx, axeSource: readGzipFile(t, filepath.Join("testdata", "axe-core-4.14.1.min.js.gz"))}
 	if err := chromedp.Do(ctx); err != nil {
 		t.Fatal(err)
 	}
-	b.speak("en-GB", "Europe/Berlin")
+	b.setLocale("en-GB", "Europe/Berlin")
 	messages := chromedp.Console(ctx)
 	var reading sync.WaitGroup
 	reading.Go(func() {
@@ -420,7 +420,7 @@ func open(t *testing.T, d demo) *browser {
 			if err != nil {
 				return
 			}
-			if m.Source == "network" && said.MatchString(m.Text) {
+			if m.Source == "network" && expectedNetworkErrors.MatchString(m.Text) {
 				continue
 			}
 			t.Errorf("the page's console: %s: %s %s", m.Type, m.Text, m.URL)
@@ -430,8 +430,8 @@ func open(t *testing.T, d demo) *browser {
 	return b
 }
 
-// speak sets the language and the zone of the browser.
-func (b *browser) speak(locale, zone string) {
+// setLocale sets the language and the zone of the browser.
+func (b *browser) setLocale(locale, zone string) {
 	b.t.Helper()
 	_, _ = chromedp.Call(b.ctx, emulation.SetLocaleOverride, emulation.SetLocaleOverrideParams{}) // or the next one is refused
 	_, err := chromedp.Call(b.ctx, emulation.SetLocaleOverride, emulation.SetLocaleOverrideParams{Locale: locale})
@@ -440,7 +440,7 @@ func (b *browser) speak(locale, zone string) {
 	}
 }
 
-func unpack(t *testing.T, file string) string {
+func readGzipFile(t *testing.T, file string) string {
 	t.Helper()
 	packed, err := os.ReadFile(file)
 	if err != nil {
@@ -459,10 +459,10 @@ func unpack(t *testing.T, file string) string {
 
 func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	ctx, cancel := context.WithTimeout(b.ctx, waitTimeout)
 	defer cancel()
 	if err := chromedp.Do(ctx, steps...); err != nil {
-		b.picture("failed")
+		b.screenshotPage("failed")
 		b.t.Fatal(err)
 	}
 }
@@ -470,7 +470,7 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 // eval gives the value of an expression, which may be a promise.
 func eval[T any](b *browser, expression string) T {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	ctx, cancel := context.WithTimeout(b.ctx, waitTimeout)
 	defer cancel()
 	v, err := chromedp.Run(ctx, chromedp.Evaluate[T](expression, func(p *runtime.EvaluateParams) { p.AwaitPromise = new(true) }))
 	if err != nil {
@@ -479,18 +479,18 @@ func eval[T any](b *browser, expression string) T {
 	return v
 }
 
-// wait waits until an expression is true.
-func (b *browser) wait(expression string) {
+// waitFor waits until an expression is true.
+func (b *browser) waitFor(expression string) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, 2*patience)
+	ctx, cancel := context.WithTimeout(b.ctx, 2*waitTimeout)
 	defer cancel()
-	if _, err := chromedp.Run(ctx, chromedp.Poll[bool](`!!(`+expression+`)`, chromedp.WithPollingInterval(50*time.Millisecond), chromedp.WithPollingTimeout(2*patience))); err != nil {
-		b.picture("failed")
+	if _, err := chromedp.Run(ctx, chromedp.Poll[bool](`!!(`+expression+`)`, chromedp.WithPollingInterval(50*time.Millisecond), chromedp.WithPollingTimeout(2*waitTimeout))); err != nil {
+		b.screenshotPage("failed")
 		b.t.Fatalf("%v: %s", err, expression)
 	}
 }
 
-func (b *browser) view(scheme string, width, height int64) {
+func (b *browser) setViewMode(scheme string, width, height int64) {
 	b.t.Helper()
 	b.do(chromedp.EmulateViewport(width, height))
 	features := []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}
@@ -504,27 +504,27 @@ func (b *browser) view(scheme string, width, height int64) {
 
 func (b *browser) visit(path, ready string) {
 	b.t.Helper()
-	b.do(chromedp.Navigate("about:blank"), chromedp.Navigate(b.url+path))
-	b.wait(ready)
+	b.do(chromedp.Navigate("about:blank"), chromedp.Navigate(b.adminURL+path))
+	b.waitFor(ready)
 }
 
-// accessible has axe-core examine the page.
-func (b *browser) accessible(name string) {
+// checkAccessibility has axe-core examine the page.
+func (b *browser) checkAccessibility(name string) {
 	b.t.Helper()
-	eval[any](b, b.axe+";0")
+	eval[any](b, b.axeSource+";0")
 	found := eval[[]string](b, `axe.run().then((r) => r.violations.map((v) => v.id + ': ' + v.nodes.map((n) => n.html + ' ' + n.failureSummary).join('\n')))`)
 	if len(found) > 0 {
 		b.t.Errorf("axe-core about %s:\n%s", name, strings.Join(found, "\n"))
 	}
 }
 
-func (b *browser) picture(name string) {
+func (b *browser) screenshotPage(name string) {
 	if dir := os.Getenv("CONSOLE_PICTURES"); dir != "" {
-		b.save(filepath.Join(dir, name+".png"), chromedp.FullScreenshot(100))
+		b.saveScreenshot(filepath.Join(dir, name+".png"), chromedp.FullScreenshot(100))
 	}
 }
 
-func (b *browser) save(file string, take chromedp.Action[[]byte]) {
+func (b *browser) saveScreenshot(file string, take chromedp.Action[[]byte]) {
 	b.t.Helper()
 	image, err := chromedp.Run(b.ctx, take)
 	if err == nil {
@@ -535,8 +535,8 @@ func (b *browser) save(file string, take chromedp.Action[[]byte]) {
 	}
 }
 
-// api sends a request to the cluster.
-func (b *browser) api(method, url, body string, into any) {
+// callAPI sends a request to the cluster.
+func (b *browser) callAPI(method, url, body string, into any) {
 	t := b.t
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
@@ -546,16 +546,16 @@ func (b *browser) api(method, url, body string, into any) {
 	if body != "" {
 		r.Header.Set("Content-Type", "application/json")
 	}
-	answer, err := http.DefaultClient.Do(r)
+	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode/100 != 2 {
-		t.Fatalf("%s %s: %s", method, url, answer.Status)
+	defer resp.Body.Close()
+	if resp.StatusCode/100 != 2 {
+		t.Fatalf("%s %s: %s", method, url, resp.Status)
 	}
 	if into != nil {
-		if err := json.NewDecoder(answer.Body).Decode(into); err != nil {
+		if err := json.NewDecoder(resp.Body).Decode(into); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -9,63 +9,63 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// order makes a reservation, and gives its id.
-func (b *browser) order(body string) string {
+// mustReserve makes a reservation, and gives its id.
+func (b *browser) mustReserve(body string) string {
 	b.t.Helper()
 	var held struct{ ID string }
-	b.api("POST", b.selling+"/v1/reservations", body, &held)
+	b.callAPI("POST", b.dataURL+"/v1/reservations", body, &held)
 	return held.ID
 }
 
-// find answers the phone: "I was charged and have nothing", "one more, please", "forget me".
-func (b *browser) find() {
-	b.api("PUT", b.url+"/v1/skus/scarf", `{"on_hand":9,"max_per_buyer":2}`, nil)
+// checkOrderLookup answers the phone: "I was charged and have nothing", "one more, please", "forget me".
+func (b *browser) checkOrderLookup() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/scarf", `{"on_hand":9,"max_per_buyer":2}`, nil)
 	const anna = `{"sku":"scarf","buyer_id":"anna.müller@example.org",`
-	b.order(anna + `"quantity":1,"reference":"W-10023","ttl_seconds":1}`)
+	b.mustReserve(anna + `"quantity":1,"reference":"W-10023","ttl_seconds":1}`)
 	b.visit("/#/sku/scarf", `document.querySelector('.hero .number')?.textContent === '9'`) // it has expired
-	paid := b.order(anna + `"quantity":2,"reference":"W-10024"}`)
-	b.api("POST", b.selling+"/v1/reservations/"+paid+"/confirm", "", nil)
-	b.api("POST", b.selling+"/v1/reservations/"+paid+"/ship", "", nil)
-	b.order(`{"sku":"scarf","quantity":2,"reference":"order-4711"}`)
+	paid := b.mustReserve(anna + `"quantity":2,"reference":"W-10024"}`)
+	b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/confirm", "", nil)
+	b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/ship", "", nil)
+	b.mustReserve(`{"sku":"scarf","quantity":2,"reference":"order-4711"}`)
 	for _, c := range [][2]string{
 		{"#w-10023", "Expired without confirmation"}, {"w-10024", "Shipped: 2 × scarf"}, {strings.ToUpper(paid), "Confirmed"}, {"Mueller, Anna", "W-10024"}, {"w 10023", "Expired"},
 		{"W-99", "The order may still be valid. Try the exact buyer ID"}, {"order-4711", "2 units reserved"},
 	} {
 		b.visit("/#/find/"+url.PathEscape(c[0]), fmt.Sprintf(`document.querySelector('main').innerText.includes(%q)`, c[1]))
 	}
-	b.press("Release")
+	b.clickButton("Release")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=reason]`), "a call\r"))
-	b.shows("Canceled.")
+	b.waitForText("Canceled.")
 	b.visit("/#/find/"+url.PathEscape("Anna.Müller@example.org"), `document.querySelector('main').innerText.includes('2 of 2 used, 0 remaining')`)
-	b.glance("light-story")
-	b.accessible("a story")
-	b.press("Reset limit")
-	b.press("Reset")
-	b.shows("0 of 2 used, 2 remaining")
-	b.press("Erase personal data")
-	b.press("Erase permanently")
-	b.shows("No orders found")
+	b.screenshotViewport("light-story")
+	b.checkAccessibility("a story")
+	b.clickButton("Reset limit")
+	b.clickButton("Reset")
+	b.waitForText("0 of 2 used, 2 remaining")
+	b.clickButton("Erase personal data")
+	b.clickButton("Erase permanently")
+	b.waitForText("No orders found")
 }
 
-// TestEvening makes up one with known answers: of SKU i there are 1 + i%5 units, and i%7 buyers want one each. Then each tenth gets a delivery of 4, of which
+// TestSalesReport makes up one with known answers: of SKU i there are 1 + i%5 units, and i%7 buyers want one each. Then each tenth gets a delivery of 4, of which
 // one is broken.
-func TestEvening(t *testing.T) {
+func TestSalesReport(t *testing.T) {
 	const skus = 300
-	b := open(t, startDemo(t))
+	b := openBrowser(t, startDevCluster(t))
 	file, wall := "sku,name,qty\n", ""
 	for i := range skus {
 		file += fmt.Sprintf("E-%03d,Shirt %d,%d\n", i, i, 1+i%5)
 	}
-	b.api("POST", b.url+"/v1/skus/import", file, nil)
+	b.callAPI("POST", b.adminURL+"/v1/skus/import", file, nil)
 	want := make(map[string]string)
-	var sold, gone, late int
+	var sold, soldOut, rejected int
 	for i := range skus {
 		sku, units, buyers := fmt.Sprintf("E-%03d", i), 1+i%5, i%7
 		for n := range buyers {
 			if n >= units {
 				b.reserve(t.Context(), sku)
 			} else {
-				b.api("POST", b.selling+"/v1/reservations/"+b.order(`{"sku":"`+sku+`","quantity":1}`)+"/confirm", "", nil)
+				b.callAPI("POST", b.dataURL+"/v1/reservations/"+b.mustReserve(`{"sku":"`+sku+`","quantity":1}`)+"/confirm", "", nil)
 			}
 		}
 		left := max(0, units-buyers)
@@ -74,27 +74,27 @@ func TestEvening(t *testing.T) {
 		}
 		if buyers > 0 {
 			want[sku] = fmt.Sprint(min(units, buyers), buyers >= units, max(0, buyers-units), 0, 0, left, 0)
-			sold, late = sold+min(units, buyers), late+max(0, buyers-units)
+			sold, rejected = sold+min(units, buyers), rejected+max(0, buyers-units)
 		}
 		if buyers >= units {
-			gone++
+			soldOut++
 		}
 		if i < 40 {
 			wall += "/" + sku
 		}
 	}
-	lead := fmt.Sprintf("%d units sold, %d of %d SKUs sold out, %d requests rejected as out of stock.", sold, gone, len(want), late)
-	b.view("light", 1280, 900)
+	lead := fmt.Sprintf("%d units sold, %d of %d SKUs sold out, %d requests rejected as out of stock.", sold, soldOut, len(want), rejected)
+	b.setViewMode("light", 1280, 900)
 	b.visit("/#/totals", fmt.Sprintf(`document.querySelector('.lead').textContent === %q`, lead))
 	eval[any](b, `new Promise((later) => setTimeout(later, 1000))`) // the history has seconds
-	b.api("POST", b.url+"/v1/skus/import?delivery=1", tenth(skus, 4), nil)
+	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=1", everyTenthSKUFile(skus, 4), nil)
 	for i := 0; i < skus; i += 10 {
-		b.api("POST", fmt.Sprintf("%s/v1/skus/E-%03d/adjust", b.url, i), `{"delta":-1,"reason":"broken"}`, nil)
+		b.callAPI("POST", fmt.Sprintf("%s/v1/skus/E-%03d/adjust", b.adminURL, i), `{"delta":-1,"reason":"broken"}`, nil)
 	}
 	b.visit("/#/totals", fmt.Sprintf(`document.querySelector('.lead').textContent === %q`, lead))
-	b.glance("light-evening")
-	b.press("Show more")
-	b.press("Show more")
+	b.screenshotViewport("light-evening")
+	b.clickButton("Show more")
+	b.clickButton("Show more")
 	rows := eval[[][]string](b, `[...document.querySelectorAll('.totals tbody tr')].map((r) => [r.querySelector('a').textContent, ...[...r.cells].slice(1).map((c) => c.textContent)])`)
 	for _, r := range rows {
 		if got := fmt.Sprint(r[1], " ", r[2] != "–", " ", strings.Join(r[3:], " ")); got != want[r[0]] {
@@ -108,14 +108,14 @@ func TestEvening(t *testing.T) {
 	b.visit("/#/", fmt.Sprintf(`document.querySelector('.together').textContent.includes(%q)`, lead))
 
 	b.visit("/#/wall"+wall, `document.body.innerText.match(/Updated .* page 1 of 7/)`)
-	b.glance("light-wall-forty")
+	b.screenshotViewport("light-wall-forty")
 	if more := eval[int](b, `document.documentElement.scrollHeight - innerHeight`); more > 0 {
 		t.Errorf("the wall is %d pixels too high", more)
 	}
-	b.wait(`document.querySelector('.tiles h1').textContent === 'E-006 Shirt 6'`)
+	b.waitFor(`document.querySelector('.tiles h1').textContent === 'E-006 Shirt 6'`)
 
-	b.speak("de-DE", "Asia/Tokyo")
-	b.api("PATCH", b.url+"/v1/skus/demo", `{"sale_ends_at":"2031-03-05T11:00:00Z"}`, nil)
+	b.setLocale("de-DE", "Asia/Tokyo")
+	b.callAPI("PATCH", b.adminURL+"/v1/skus/demo", `{"sale_ends_at":"2031-03-05T11:00:00Z"}`, nil)
 	b.visit("/#/sku/demo", `document.querySelector('.hero .number')?.textContent === '1.000' && /5\. März 2031.*20:00/.test(document.querySelector('.policy').textContent)`)
 	b.visit("/#/diary", `/Sale ends at: .*5\. März 2031.*20:00/.test(document.querySelector('.diary').textContent)`)
 
@@ -130,8 +130,8 @@ func TestEvening(t *testing.T) {
 	}
 }
 
-// tenth is a file with so many units of each tenth SKU.
-func tenth(skus, units int) string {
+// everyTenthSKUFile is a file with so many units of each tenth SKU.
+func everyTenthSKUFile(skus, units int) string {
 	file := "sku,qty\n"
 	for i := 0; i < skus; i += 10 {
 		file += fmt.Sprintf("E-%03d,%d\n", i, units)

@@ -35,165 +35,165 @@ var stockFiles = []struct{ name, data, query, want, says string }{
 	{"marked.ndjson", "\uFEFF{\"sku\":\"W-a\",\"on_hand\":5.0}\n{\"sku\":\"W-b\",\"on_hand\":6,\"sale_starts_at\":null,\"metadata\":null}\n", "", "a=5 b=6", ""},
 }
 
-// files brings each file in through the API, the command line and the page: the stock is the same, and so is what they say.
-func (b *browser) files() {
-	b.visit("/#/skus", pages[2].ready)
-	ways := []struct {
+// checkStockFiles brings each file in through the API, the command line and the page: the stock is the same, and so is what they say.
+func (b *browser) checkStockFiles() {
+	b.visit("/#/skus", consolePages[2].ready)
+	methods := []struct {
 		name  string
 		bring func(path, query string) string
-	}{{"api", b.byAPI}, {"cli", b.byCommand}, {"page", b.byPage}}
+	}{{"api", b.importByAPI}, {"cli", b.importByCLI}, {"page", b.importByConsole}}
 	for i, f := range stockFiles {
 		first := ""
-		for _, way := range ways {
-			prefix := fmt.Sprintf("%s%d-", way.name, i)
+		for _, method := range methods {
+			prefix := fmt.Sprintf("%s%d-", method.name, i)
 			path := filepath.Join(b.t.TempDir(), f.name)
 			if err := os.WriteFile(path, []byte(strings.ReplaceAll(f.data, "W-", prefix)), 0o600); err != nil {
 				b.t.Fatal(err)
 			}
-			if said := way.bring(path, f.query); !strings.Contains(said, f.says) {
-				b.t.Errorf("%s by %s says %s", f.name, way.name, said)
+			if output := method.bring(path, f.query); !strings.Contains(output, f.says) {
+				b.t.Errorf("%s by %s says %s", f.name, method.name, output)
 			}
-			units, rules := b.stock(prefix)
+			units, rules := b.describeSKUs(prefix)
 			if first == "" {
 				first = rules
 			}
 			if units != f.want || rules != first {
-				b.t.Errorf("%s by %s gives %s, want %s\n%s", f.name, way.name, units, f.want, rules)
+				b.t.Errorf("%s by %s gives %s, want %s\n%s", f.name, method.name, units, f.want, rules)
 			}
 		}
 	}
 }
 
-// stock tells which SKUs there are with a prefix, and all that was set of them.
-func (b *browser) stock(prefix string) (units, rules string) {
+// describeSKUs tells which SKUs there are with a prefix, and all that was set of them.
+func (b *browser) describeSKUs(prefix string) (units, policies string) {
 	var list struct{ Data []map[string]any }
-	b.api("GET", b.url+"/v1/skus?prefix="+prefix, "", &list)
+	b.callAPI("GET", b.adminURL+"/v1/skus?prefix="+prefix, "", &list)
 	var all []string
 	for _, sku := range list.Data {
 		name := strings.TrimPrefix(sku["sku"].(string), prefix)
 		all = append(all, fmt.Sprintf("%s=%v", name, sku["on_hand"]))
-		b.api("GET", b.url+"/v1/skus/"+url.PathEscape(sku["sku"].(string)), "", &sku)
-		rules += fmt.Sprintln(name, sku["max_per_buyer"], sku["watch"], sku["sale_starts_at"], sku["metadata"])
+		b.callAPI("GET", b.adminURL+"/v1/skus/"+url.PathEscape(sku["sku"].(string)), "", &sku)
+		policies += fmt.Sprintln(name, sku["max_per_buyer"], sku["watch"], sku["sale_starts_at"], sku["metadata"])
 	}
-	return strings.Join(all, " "), rules
+	return strings.Join(all, " "), policies
 }
 
-func (b *browser) byAPI(path, query string) string {
+func (b *browser) importByAPI(path, query string) string {
 	file, err := os.Open(path)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	r, err := http.NewRequestWithContext(b.t.Context(), "POST", b.url+"/v1/skus/import?"+query, file)
+	r, err := http.NewRequestWithContext(b.t.Context(), "POST", b.adminURL+"/v1/skus/import?"+query, file)
 	if err != nil {
 		b.t.Fatal(err)
 	}
 	r.Header.Set("Accept", "application/json")
-	answer, err := http.DefaultClient.Do(r)
+	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	said, err := io.ReadAll(answer.Body)
+	defer resp.Body.Close()
+	output, err := io.ReadAll(resp.Body)
 	var text any
-	if err != nil || json.Unmarshal(said, &text) != nil {
-		b.t.Fatalf("%s: %v", said, err)
+	if err != nil || json.Unmarshal(output, &text) != nil {
+		b.t.Fatalf("%s: %v", output, err)
 	}
 	return fmt.Sprint(text)
 }
 
-func (b *browser) byCommand(path, query string) string {
-	args := []string{"sku", "import", path, "--ops-url", b.url}
+func (b *browser) importByCLI(path, query string) string {
+	args := []string{"sku", "import", path, "--ops-url", b.adminURL}
 	if name, value, given := strings.Cut(query, "="); given {
 		args = append(args, "--"+name, value)
 	}
-	said, _ := exec.Command(b.program, args...).CombinedOutput() // it fails when a row is refused
-	return string(said)
+	output, _ := exec.Command(b.program, args...).CombinedOutput() // it fails when a row is refused
+	return string(output)
 }
 
-// read is true when the page shows what it makes of a file.
-const read = `!document.querySelector('.result').hidden && !document.querySelector('.result h2').textContent.startsWith('Reading')`
+// previewReady is true when the page shows what it makes of a file.
+const previewReady = `!document.querySelector('.result').hidden && !document.querySelector('.result h2').textContent.startsWith('Reading')`
 
-func (b *browser) byPage(path, query string) string {
+func (b *browser) importByConsole(path, query string) string {
 	b.do(chromedp.SetUploadFiles(chromedp.CSS(`input[type=file]`), []string{path}))
-	b.wait(read)
+	b.waitFor(previewReady)
 	if name, value, given := strings.Cut(strings.Replace(query, "locations=all", "rows=add", 1), "="); given {
-		b.choose(name, value)
+		b.setImportOption(name, value)
 	}
-	said := eval[string](b, `document.querySelector('.result').textContent`)
+	output := eval[string](b, `document.querySelector('.result').textContent`)
 	if eval[bool](b, `!document.querySelector('.result .main').hidden`) {
 		b.do(chromedp.Click(chromedp.CSS(`.result .main`)))
-		b.wait(`document.querySelector('.result .main').hidden`)
+		b.waitFor(`document.querySelector('.result .main').hidden`)
 	}
-	b.press("Close")
+	b.clickButton("Close")
 	eval[any](b, `localStorage.clear()`)
-	return said
+	return output
 }
 
-// choose sets a control of the first look, and waits until the file was read again.
-func (b *browser) choose(name, value string) {
+// setImportOption sets a control of the first look, and waits until the file was read again.
+func (b *browser) setImportOption(name, value string) {
 	b.t.Helper()
-	b.wait(read)
+	b.waitFor(previewReady)
 	eval[any](b, fmt.Sprintf(`{ const e = document.querySelector('.result [name=%s]'); e.value = %q; e.checked = true; e.dispatchEvent(new Event('change', {bubbles: true})) } 0`, name, value))
-	b.wait(read)
+	b.waitFor(previewReady)
 }
 
-// drop gives the page a file.
-func (b *browser) drop(name, data string) {
+// uploadFile gives the page a file.
+func (b *browser) uploadFile(name, data string) {
 	b.t.Helper()
 	file := filepath.Join(b.t.TempDir(), name)
 	if err := os.WriteFile(file, []byte(data), 0o600); err != nil {
 		b.t.Fatal(err)
 	}
 	b.do(chromedp.SetUploadFiles(chromedp.CSS(`input[type=file]`), []string{file}))
-	b.wait(read + ` && document.querySelector('.result h2').textContent.startsWith('` + name + `')`)
+	b.waitFor(previewReady + ` && document.querySelector('.result h2').textContent.startsWith('` + name + `')`)
 }
 
-// imports brings a list of tonight's goods in whose headings nobody knows. The next such file, a delivery, needs no pointing; then one is counted.
-func (b *browser) imports() {
-	b.visit("/#/skus", pages[2].ready)
-	says := func(text string) {
+// checkImportMapping brings a list of tonight's goods in whose headings nobody knows. The next such file, a delivery, needs no pointing; then one is counted.
+func (b *browser) checkImportMapping() {
+	b.visit("/#/skus", consolePages[2].ready)
+	expectText := func(text string) {
 		b.t.Helper()
-		b.wait(`document.querySelector('.result').textContent.includes('` + text + `')`)
+		b.waitFor(`document.querySelector('.result').textContent.includes('` + text + `')`)
 	}
 	const headings = "Indeks;Nazwa;Cena;Stan;Units per buyer\n"
 	file := headings
 	for i := range 300 {
 		file += fmt.Sprintf("TEE-%03d;Shirt number %d;19,99;%d;2\n", i, i, 20+i*7%90)
 	}
-	b.drop("tonight.csv", file+"TEE-X;Half a shirt;9,99;2,5;2\n")
-	b.glance("light-import-asks")
+	b.uploadFile("tonight.csv", file+"TEE-X;Half a shirt;9,99;2,5;2\n")
+	b.screenshotViewport("light-import-asks")
 	for column, field := range []string{"sku", "name", "", "on_hand"} {
-		b.choose(fmt.Sprint("column", column), field)
+		b.setImportOption(fmt.Sprint("column", column), field)
 	}
-	says("300 SKUs will be on sale immediately.")
-	b.glance("light-import")
-	b.accessible("the first look")
-	b.choose("opens_at", "2031-01-05T20:00")
-	says("300 SKUs will go on sale Sun, 5 Jan 2031, 20:00")
-	b.press("Import 300 SKUs")
-	says("300 SKUs created, 1 rejected")
-	b.glance("light-imported")
+	expectText("300 SKUs will be on sale immediately.")
+	b.screenshotViewport("light-import")
+	b.checkAccessibility("the first look")
+	b.setImportOption("opens_at", "2031-01-05T20:00")
+	expectText("300 SKUs will go on sale Sun, 5 Jan 2031, 20:00")
+	b.clickButton("Import 300 SKUs")
+	expectText("300 SKUs created, 1 rejected")
+	b.screenshotViewport("light-imported")
 	var sku struct {
 		State string `json:"status"`
 	}
-	if b.api("GET", b.url+"/v1/skus/TEE-007/availability", "", &sku); sku.State != "not_open" {
+	if b.callAPI("GET", b.adminURL+"/v1/skus/TEE-007/availability", "", &sku); sku.State != "not_open" {
 		b.t.Errorf("before eight it is %q", sku.State)
 	}
-	for _, then := range []string{"1 SKU to update", "1 SKU unchanged"} {
-		b.drop("note.csv", headings+"TEE-000;Shirt;19,99;5;2\n")
-		b.choose("numbers", "delivery")
-		b.choose("delivery", "DN-1")
-		if says(then); strings.HasSuffix(then, "update") {
-			says("20 → 25")
-			b.press("Import 1 SKU")
-			says("1 SKU updated")
+	for _, preview := range []string{"1 SKU to update", "1 SKU unchanged"} {
+		b.uploadFile("note.csv", headings+"TEE-000;Shirt;19,99;5;2\n")
+		b.setImportOption("numbers", "delivery")
+		b.setImportOption("delivery", "DN-1")
+		if expectText(preview); strings.HasSuffix(preview, "update") {
+			expectText("20 → 25")
+			b.clickButton("Import 1 SKU")
+			expectText("1 SKU updated")
 		}
 	}
-	b.drop("count.csv", "SKU,Stock\nTEE-000,90\n")
-	b.choose("numbers", "count")
-	b.choose("column1", "on_hand")
-	b.choose("booked", "on")
-	b.press("Import 1 SKU")
-	says("1 SKU updated")
-	b.press("Export")
+	b.uploadFile("count.csv", "SKU,Stock\nTEE-000,90\n")
+	b.setImportOption("numbers", "count")
+	b.setImportOption("column1", "on_hand")
+	b.setImportOption("booked", "on")
+	b.clickButton("Import 1 SKU")
+	expectText("1 SKU updated")
+	b.clickButton("Export")
 }

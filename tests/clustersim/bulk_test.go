@@ -30,12 +30,12 @@ func TestBulkJobSurvivesKills(t *testing.T) {
 	if testing.Short() {
 		size = 100
 	}
-	size = number(t, bulkSKUsEnv, size)
-	seed := number(t, seedEnv, rand.Uint64())
+	size = uintFromEnv(t, bulkSKUsEnv, size)
+	seed := uintFromEnv(t, seedEnv, rand.Uint64())
 	t.Logf("to repeat: %s=%d %s=%d go test -count=1 -run '^%s$' ./tests/clustersim", seedEnv, seed, bulkSKUsEnv, size, t.Name())
 	inVirtualTime(t, func(t *testing.T) {
-		c := newCluster(t, seed, hosts, 2)
-		c.base.InUse = 1 + int(seed%2)
+		c := newCluster(t, seed, defaultHosts, 2)
+		c.baseConfig.InUse = 1 + int(seed%2)
 		defer func() {
 			c.close()
 			<-time.After(abandonedRequestTime)
@@ -47,8 +47,8 @@ func TestBulkJobSurvivesKills(t *testing.T) {
 		s.createSKUs()
 		// Both filters stop matching a SKU once the job has changed it.
 		expect := new(int64(size))
-		s.exercise("restock", api.BulkRequest{Filter: "sold_out", Delta: 5, Expect: expect}, skuBooks{onHand: 5})
-		s.exercise("pause", api.BulkRequest{Filter: "not_paused", Paused: new(true), Expect: expect}, skuBooks{paused: true})
+		s.runAndUndoJobs("restock", api.BulkRequest{Filter: "sold_out", Delta: 5, Expect: expect}, skuState{onHand: 5})
+		s.runAndUndoJobs("pause", api.BulkRequest{Filter: "not_paused", Paused: new(true), Expect: expect}, skuState{paused: true})
 	})
 }
 
@@ -59,21 +59,21 @@ type bulkShop struct {
 	size   int
 }
 
-// skuBooks is the part of a SKU that the jobs change.
-type skuBooks struct {
+// skuState is the part of a SKU that the jobs change.
+type skuState struct {
 	onHand int64
 	paused bool
 }
 
-var bystanderBooks = skuBooks{onHand: 7, paused: true}
+var bystanderState = skuState{onHand: 7, paused: true}
 
 func (s *bulkShop) createSKUs() {
-	shop := desk{s.t, s.hosts[0]}
-	shop.ask(http.StatusCreated, "PUT", "/v1/skus/bystander", "", map[string]any{"on_hand": bystanderBooks.onHand}, nil)
-	shop.ask(http.StatusOK, "POST", "/v1/skus/bystander/pause", "", nil, nil)
+	shop := apiClient{s.t, s.hosts[0]}
+	shop.mustCall(http.StatusCreated, "PUT", "/v1/skus/bystander", "", map[string]any{"on_hand": bystanderState.onHand}, nil)
+	shop.mustCall(http.StatusOK, "POST", "/v1/skus/bystander/pause", "", nil, nil)
 	err := router.InParallel(500, s.size, func(i int) error {
 		name := fmt.Sprintf("sku-%05d", i)
-		response, err := shop.h.call(true, "PUT", "/v1/skus/"+name, name, map[string]any{"on_hand": 0})
+		response, err := shop.host.call(true, "PUT", "/v1/skus/"+name, name, map[string]any{"on_hand": 0})
 		if err == nil && response.status != http.StatusCreated {
 			err = fmt.Errorf("creating %s returned %d: %s", name, response.status, response.body)
 		}
@@ -84,37 +84,37 @@ func (s *bulkShop) createSKUs() {
 	}
 }
 
-// exercise undoes one job that was abandoned after a kill, and another that was retried until it finished.
-func (s *bulkShop) exercise(name string, req api.BulkRequest, want skuBooks) {
+// runAndUndoJobs undoes one job that was abandoned after a kill, and another that was retried until it finished.
+func (s *bulkShop) runAndUndoJobs(name string, req api.BulkRequest, want skuState) {
 	abandoned := name + "-abandoned"
-	s.interrupt("/v1/bulk", abandoned, req)
+	s.sendAndKillNode("/v1/bulk", abandoned, req)
 	s.undo(abandoned)
-	s.checkBooks("after the undo of "+abandoned, skuBooks{})
+	s.checkSKUStates("after the undo of "+abandoned, skuState{})
 
 	for range killsPerRequest {
-		s.interrupt("/v1/bulk", name, req)
+		s.sendAndKillNode("/v1/bulk", name, req)
 	}
-	if result := s.finish("/v1/bulk", name, req); result.Total != s.size || result.Changed != s.size {
+	if result := s.retryUntilDone("/v1/bulk", name, req); result.Total != s.size || result.Changed != s.size {
 		s.t.Fatalf("%s returned %+v, want %d changed SKUs", name, result, s.size)
 	}
-	s.checkBooks("after "+name, want)
+	s.checkSKUStates("after "+name, want)
 	if result := s.undo(name); result.Total != s.size {
 		s.t.Fatalf("the undo of %s returned %+v, want %d SKUs", name, result, s.size)
 	}
-	s.checkBooks("after the undo of "+name, skuBooks{})
+	s.checkSKUStates("after the undo of "+name, skuState{})
 }
 
 func (s *bulkShop) undo(id string) api.BulkResult {
 	for range killsPerRequest {
-		s.interrupt("/v1/bulk/undo", "", api.UndoRequest{ID: id})
+		s.sendAndKillNode("/v1/bulk/undo", "", api.UndoRequest{ID: id})
 	}
-	return s.finish("/v1/bulk/undo", "", api.UndoRequest{ID: id})
+	return s.retryUntilDone("/v1/bulk/undo", "", api.UndoRequest{ID: id})
 }
 
 func (s *bulkShop) randomHost() *host { return s.hosts[s.random.IntN(len(s.hosts))] }
 
-// interrupt sends a request to a random node, kills that node at a random point, and restarts it.
-func (s *bulkShop) interrupt(path, key string, body any) {
+// sendAndKillNode sends a request to a random node, kills that node at a random point, and restarts it.
+func (s *bulkShop) sendAndKillNode(path, key string, body any) {
 	victim := s.randomHost()
 	go func() { _, _ = victim.call(true, "POST", path, key, body) }() // The call ends when the node is killed.
 	window := 200*time.Millisecond + time.Duration(s.size)*killWindowPerSKU
@@ -122,16 +122,16 @@ func (s *bulkShop) interrupt(path, key string, body any) {
 	if err := victim.kill(); err != nil {
 		s.t.Fatal(err)
 	}
-	victim.connect()
+	victim.reconnect()
 	if err := victim.open(); err != nil {
 		s.t.Fatal(err)
 	}
 	s.readSKUs("limit=1") // This waits until all shards have a leader.
 }
 
-// finish retries a request until no SKU is left. An attempt that times out keeps running beside the next one.
-func (s *bulkShop) finish(path, key string, body any) api.BulkResult {
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); <-time.After(5 * time.Second) {
+// retryUntilDone retries a request until no SKU is left. An attempt that times out keeps running beside the next one.
+func (s *bulkShop) retryUntilDone(path, key string, body any) api.BulkResult {
+	for deadline := time.Now().Add(retryTimeout); time.Now().Before(deadline); <-time.After(5 * time.Second) {
 		response, err := s.randomHost().call(true, "POST", path, key, body)
 		if err != nil || response.status >= http.StatusInternalServerError {
 			continue
@@ -147,32 +147,32 @@ func (s *bulkShop) finish(path, key string, body any) api.BulkResult {
 			return result
 		}
 	}
-	s.t.Fatalf("POST %s did not finish within %v", path, patience)
+	s.t.Fatalf("POST %s did not finish within %v", path, retryTimeout)
 	return api.BulkResult{}
 }
 
 // readSKUs returns one page of SKUs, and retries until the cluster responds.
 func (s *bulkShop) readSKUs(query string) (page api.SKUPage) {
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); <-time.After(100 * time.Millisecond) {
+	for deadline := time.Now().Add(retryTimeout); time.Now().Before(deadline); <-time.After(100 * time.Millisecond) {
 		response, err := s.hosts[0].call(true, "GET", "/v1/skus?"+query, "", nil)
 		if err == nil && response.status == http.StatusOK && json.Unmarshal(response.body, &page) == nil {
 			return page
 		}
 	}
-	s.t.Fatalf("the SKUs could not be listed within %v", patience)
+	s.t.Fatalf("the SKUs could not be listed within %v", retryTimeout)
 	return page
 }
 
-func (s *bulkShop) checkBooks(when string, want skuBooks) {
+func (s *bulkShop) checkSKUStates(when string, want skuState) {
 	count := 0
 	for query := "limit=1000"; ; {
 		page := s.readSKUs(query)
 		for _, sku := range page.Data {
 			expected := want
 			if sku.SKU == "bystander" {
-				expected = bystanderBooks
+				expected = bystanderState
 			}
-			if got := (skuBooks{sku.OnHand, sku.Paused}); got != expected {
+			if got := (skuState{sku.OnHand, sku.Paused}); got != expected {
 				s.t.Fatalf("%s: %s has %+v, want %+v", when, sku.SKU, got, expected)
 			}
 		}

@@ -17,47 +17,47 @@ import (
 
 const (
 	requestTimeout = 4 * time.Second
-	// patience is how long a client retries, longer than any fault.
-	patience = 3 * time.Minute
+	// retryTimeout is how long a client retries, longer than any fault.
+	retryTimeout = 3 * time.Minute
 
-	// clockError is how far log time may be ahead: the clocks' drift during a run. After
+	// maxClockError is how far log time may be ahead: the clocks' drift during a run. After
 	// all nodes were down and a majority's clocks were wrong, log time may also be late
 	// until the clocks are right. Holds follow expires_at.
-	clockError = 200 * time.Millisecond
+	maxClockError = 200 * time.Millisecond
 
-	lostAnswers = 0.03 // share of answers that are lost
+	lostResponseRate = 0.03 // share of answers that are lost
 )
 
 // Reasons for a missing answer.
 var (
-	errRefused = errors.New("connection refused")
-	errNothing = errors.New("no answer")
+	errConnectionRefused = errors.New("connection refused")
+	errNoResponse        = errors.New("no answer")
 )
 
-// answer is an HTTP answer.
-type answer struct {
+// httpResponse is an HTTP answer.
+type httpResponse struct {
 	status   int
 	body     []byte
 	replayed bool
 }
 
 // call sends one request to a host's data or ops port.
-func (h *host) call(ops bool, method, path, key string, body any) (answer, error) {
+func (h *host) call(admin bool, method, path, key string, body any) (httpResponse, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	h.mu.Lock()
-	handler, down, paused := h.data, h.down, h.paused
-	if ops {
-		handler = h.ops
+	handler, down, paused := h.dataHandler, h.down, h.paused
+	if admin {
+		handler = h.adminHandler
 	}
 	h.mu.Unlock()
 	if handler == nil {
-		return answer{}, errRefused
+		return httpResponse{}, errConnectionRefused
 	}
 	var payload bytes.Buffer
 	if body != nil {
 		if err := json.NewEncoder(&payload).Encode(body); err != nil {
-			return answer{}, err
+			return httpResponse{}, err
 		}
 	}
 	r := httptest.NewRequestWithContext(ctx, method, "http://"+h.name+path, &payload)
@@ -67,27 +67,27 @@ func (h *host) call(ops bool, method, path, key string, body any) (answer, error
 	if key != "" {
 		r.Header.Set("Idempotency-Key", key)
 	}
-	answered := make(chan answer, 1)
+	responses := make(chan httpResponse, 1)
 	go func() {
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, r)
-		answered <- answer{w.Code, w.Body.Bytes(), w.Header().Get("Idempotent-Replayed") == "true"}
+		responses <- httpResponse{w.Code, w.Body.Bytes(), w.Header().Get("Idempotent-Replayed") == "true"}
 	}()
 	select {
-	case a := <-answered:
+	case resp := <-responses:
 		if paused || ctx.Err() != nil { // the client has left, so handlers write nothing
-			return answer{}, errNothing
+			return httpResponse{}, errNoResponse
 		}
-		return a, nil
+		return resp, nil
 	case <-down:
 	case <-ctx.Done():
 	}
-	return answer{}, errNothing
+	return httpResponse{}, errNoResponse
 }
 
 // client simulates one buyer after the other.
 type client struct {
-	run    *run
+	sim    *simulation
 	number int
 	rand   *rand.Rand
 }
@@ -95,148 +95,148 @@ type client struct {
 // request is a call with what it sends.
 type request struct {
 	checker.Call
-	path string
-	ops  bool // sent to the ops port
-	body any
-	// alone requests are sent once and without a key, and any shard with units may serve
+	path  string
+	admin bool // sent to the ops port
+	body  any
+	// keyless requests are sent once and without a key, and any shard with units may serve
 	// them. The history has a key for them.
-	alone bool
-	// gains is what another SKU gets by a move, as a call of the history; nil: it is none.
-	gains *checker.Call
+	keyless bool
+	// moveTargetCall is what another SKU gets by a move, as a call of the history; nil: it is none.
+	moveTargetCall *checker.Call
 }
 
-// key is the idempotency key that is sent, if any.
-func (q *request) key() string {
-	switch q.Kind {
+// idempotencyKey is the idempotency key that is sent, if any.
+func (req *request) idempotencyKey() string {
+	switch req.Kind {
 	case checker.Reserve:
-		if q.alone {
+		if req.keyless {
 			return ""
 		}
-		return q.Key
+		return req.Key
 	case checker.Restock, checker.Adjust, checker.Count:
-		return q.Key
+		return req.Key
 	}
-	return q.Op
+	return req.Op
 }
 
-// insist sends a request to one host after the other until it has a final answer. Each
+// sendWithRetries sends a request to one host after the other until it has a final answer. Each
 // attempt is a call of the history. If units are scarce, some requests are given up after
 // answers that nothing was done: then nothing may be held for them at the end.
-func (c *client) insist(q request) (checker.Answer, error) {
-	deadline, unknown := time.Now().Add(patience), false
-	var told []string
+func (c *client) sendWithRetries(req request) (checker.Answer, error) {
+	deadline, outcomeUnknown := time.Now().Add(retryTimeout), false
+	var attemptLog []string
 	for {
-		h := c.run.hosts[c.rand.IntN(len(c.run.hosts))]
-		q.Client, q.Server = c.number, h.name
-		attempt, gain := c.run.recorder.Begin(q.Call), func(checker.Answer) {}
-		if q.gains != nil {
-			q.gains.Client, q.gains.Server = q.Client, q.Server
-			gain = c.run.recorder.Begin(*q.gains).End
+		h := c.sim.hosts[c.rand.IntN(len(c.sim.hosts))]
+		req.Client, req.Server = c.number, h.name
+		attempt, endTargetCall := c.sim.recorder.Begin(req.Call), func(checker.Answer) {}
+		if req.moveTargetCall != nil {
+			req.moveTargetCall.Client, req.moveTargetCall.Server = req.Client, req.Server
+			endTargetCall = c.sim.recorder.Begin(*req.moveTargetCall).End
 		}
-		a, err := h.call(q.ops, http.MethodPost, q.path, q.key(), q.body)
-		if errors.Is(err, errRefused) {
-			a.status = http.StatusServiceUnavailable // nothing was sent
+		resp, err := h.call(req.admin, http.MethodPost, req.path, req.idempotencyKey(), req.body)
+		if errors.Is(err, errConnectionRefused) {
+			resp.status = http.StatusServiceUnavailable // nothing was sent
 		}
-		if err == nil && c.rand.Float64() < lostAnswers {
-			a = answer{}
+		if err == nil && c.rand.Float64() < lostResponseRate {
+			resp = httpResponse{}
 		}
-		got := checker.ParseAnswer(q.Kind, a.status, a.body)
-		noted := got
-		noted.Expires = virtual(got.Expires)
-		attempt.End(noted)
-		gain(noted)
-		told = append(told, fmt.Sprintf("%.3f s at %s: %d %s %v", time.Since(c.run.began).Seconds(), h.name, a.status, a.body, err))
+		got := checker.ParseAnswer(req.Kind, resp.status, resp.body)
+		recorded := got
+		recorded.Expires = toVirtualTime(got.Expires)
+		attempt.End(recorded)
+		endTargetCall(recorded)
+		attemptLog = append(attemptLog, fmt.Sprintf("%.3f s at %s: %d %s %v", time.Since(c.sim.startedAt).Seconds(), h.name, resp.status, resp.body, err))
 		if got.Outcome != checker.Unknown && got.Outcome != checker.NotDone {
-			if c.run.scarce && got.Outcome == checker.Short && !q.alone && q.Kind != checker.Change {
-				c.run.ids.giveUp(givenUp{q, told, true})
+			if c.sim.scarce && got.Outcome == checker.Short && !req.keyless && req.Kind != checker.Change {
+				c.sim.reservations.addAbandoned(abandonedRequest{req, attemptLog, true})
 			}
-			c.run.done.Add(1)
+			c.sim.completedCalls.Add(1)
 			return got, nil
 		}
-		if q.alone {
+		if req.keyless {
 			return got, nil
 		}
-		unknown = unknown || got.Outcome == checker.Unknown
-		if c.run.scarce && q.Kind == checker.Reserve && !unknown && c.rand.IntN(10) == 0 {
-			c.run.ids.giveUp(givenUp{q, told, false})
+		outcomeUnknown = outcomeUnknown || got.Outcome == checker.Unknown
+		if c.sim.scarce && req.Kind == checker.Reserve && !outcomeUnknown && c.rand.IntN(10) == 0 {
+			c.sim.reservations.addAbandoned(abandonedRequest{req, attemptLog, false})
 			return got, nil
 		}
 		if time.Now().After(deadline) {
-			return got, fmt.Errorf("no answer within %v; last: %w, %d %s", patience, err, a.status, a.body)
+			return got, fmt.Errorf("no answer within %v; last: %w, %d %s", retryTimeout, err, resp.status, resp.body)
 		}
 		<-time.After(time.Duration(10+c.rand.IntN(200)) * time.Millisecond)
 	}
 }
 
-// sell makes reservations and ends some of them until the run is over.
-func (c *client) sell() {
-	for n := 0; !c.run.over.Load() && !c.run.t.Failed(); n++ {
-		<-time.After(time.Duration(c.rand.Int64N(int64(c.run.pace))))
-		if err := c.buy(fmt.Sprintf("key-%d-%d", c.number, n)); err != nil {
-			c.run.t.Errorf("client %d, order %d: %v", c.number, n, err)
+// runOrders makes reservations and ends some of them until the run is over.
+func (c *client) runOrders() {
+	for n := 0; !c.sim.stopping.Load() && !c.sim.t.Failed(); n++ {
+		<-time.After(time.Duration(c.rand.Int64N(int64(c.sim.maxOrderPause))))
+		if err := c.placeOrder(fmt.Sprintf("key-%d-%d", c.number, n)); err != nil {
+			c.sim.t.Errorf("client %d, order %d: %v", c.number, n, err)
 		}
 	}
 }
 
-// buy makes one reservation, and calls decide.
-func (c *client) buy(key string) error {
-	sku := c.run.skus[c.rand.IntN(len(c.run.skus))]
-	ttl := longHold
-	if sku == forAll || sku != forLong && c.rand.IntN(4) == 0 {
-		ttl = shortHold
+// placeOrder makes one reservation, and calls decide.
+func (c *client) placeOrder(key string) error {
+	sku := c.sim.skus[c.rand.IntN(len(c.sim.skus))]
+	ttl := longTTL
+	if sku == keylessSKU || sku != longTTLSKU && c.rand.IntN(4) == 0 {
+		ttl = shortTTL
 	}
-	q := request{
-		alone: sku == forAll,
-		Call:  checker.Call{Kind: checker.Reserve, Key: key, SKU: sku, Units: 1 + c.rand.IntN(3)},
-		path:  "/v1/reservations",
+	req := request{
+		keyless: sku == keylessSKU,
+		Call:    checker.Call{Kind: checker.Reserve, Key: key, SKU: sku, Units: 1 + c.rand.IntN(3)},
+		path:    "/v1/reservations",
 	}
-	body := map[string]any{"sku": sku, "quantity": q.Units, "ttl_seconds": int(ttl.Seconds())}
-	if sku == "a" && q.Units == 2 {
-		body["sku"], body["quantity"] = pairOfA, 1
+	body := map[string]any{"sku": sku, "quantity": req.Units, "ttl_seconds": int(ttl.Seconds())}
+	if sku == "a" && req.Units == 2 {
+		body["sku"], body["quantity"] = pairBundleSKU, 1
 	}
 	if c.rand.IntN(5) == 0 {
 		body["wait_ms"] = 200 + c.rand.IntN(1500)
 	}
-	if c.run.buyers && !q.alone {
+	if c.sim.sendsBuyerIDs && !req.keyless {
 		body["buyer_id"] = fmt.Sprintf("buyer-%d", c.rand.IntN(20))
 	}
-	q.body = body
-	got, err := c.insist(q)
-	if err != nil || got.Outcome == checker.Short || got.Outcome == checker.NotDone || q.alone && got.Outcome == checker.Unknown {
+	req.body = body
+	got, err := c.sendWithRetries(req)
+	if err != nil || got.Outcome == checker.Short || got.Outcome == checker.NotDone || req.keyless && got.Outcome == checker.Unknown {
 		return err
 	}
 	if got.Outcome != checker.Held {
 		return fmt.Errorf("reserve: %s %s", got.Outcome, got.Code)
 	}
-	c.run.ids.add(got.ID)
-	if c.run.buyers && !q.alone {
-		c.run.ids.keep(q, got.ID)
+	c.sim.reservations.addID(got.ID)
+	if c.sim.sendsBuyerIDs && !req.keyless {
+		c.sim.reservations.addAccepted(req, got.ID)
 	}
-	return c.decide(q.Call, got.ID, ttl)
+	return c.finishReservation(req.Call, got.ID, ttl)
 }
 
-// decide confirms, cancels or keeps a reservation; it changes and extends some before.
-func (c *client) decide(made checker.Call, id string, ttl time.Duration) (err error) {
+// finishReservation confirms, cancels or keeps a reservation; it changes and extends some before.
+func (c *client) finishReservation(reserveCall checker.Call, id string, ttl time.Duration) (err error) {
 	<-time.After(time.Duration(c.rand.Int64N(int64(time.Second))))
 	if c.rand.IntN(4) == 0 {
-		if made.Units, err = c.changeCart(made, id); err != nil {
+		if reserveCall.Units, err = c.changeCart(reserveCall, id); err != nil {
 			return err
 		}
 	}
 	if c.rand.IntN(6) == 0 {
-		if ttl, err = c.extend(made, id, ttl); err != nil {
+		if ttl, err = c.extend(reserveCall, id, ttl); err != nil {
 			return err
 		}
 	}
 	kind := [...]checker.Kind{checker.Confirm, checker.Cancel, checker.Cancel, ""}[c.rand.IntN(4)]
-	if c.run.scarce {
-		kind = c.giveBack(ttl)
+	if c.sim.scarce {
+		kind = c.chooseActionWhenScarce(ttl)
 	}
 	if kind == "" {
 		return nil
 	}
-	made.Kind, made.ID = kind, id
-	got, err := c.insist(request{Call: made, path: "/v1/reservations/" + id + "/" + string(kind)})
+	reserveCall.Kind, reserveCall.ID = kind, id
+	got, err := c.sendWithRetries(request{Call: reserveCall, path: "/v1/reservations/" + id + "/" + string(kind)})
 	if err == nil && (got.Outcome == checker.Refused || got.Outcome == checker.Odd) {
 		err = fmt.Errorf("%s of %s: %s", kind, id, got.Code)
 	}
@@ -244,69 +244,69 @@ func (c *client) decide(made checker.Call, id string, ttl time.Duration) (err er
 		return err
 	}
 	if c.rand.IntN(2) == 0 && !got.Lacks {
-		if err := c.ship(made, id); err != nil {
+		if err := c.ship(reserveCall, id); err != nil {
 			return err
 		}
 	}
-	return c.takeBack(made, id)
+	return c.returnUnits(reserveCall, id)
 }
 
 // ship has sold units leave the house.
-func (c *client) ship(made checker.Call, id string) error {
-	made.Kind, made.ID = checker.Ship, id
-	got, err := c.insist(request{Call: made, path: "/v1/reservations/" + id + "/ship"})
+func (c *client) ship(reserveCall checker.Call, id string) error {
+	reserveCall.Kind, reserveCall.ID = checker.Ship, id
+	got, err := c.sendWithRetries(request{Call: reserveCall, path: "/v1/reservations/" + id + "/ship"})
 	if err == nil && got.Outcome != checker.Sold {
 		err = fmt.Errorf("ship %s: %s %s", id, got.Outcome, got.Code)
 	}
 	return err
 }
 
-// giveBack decides if units are scarce: most sold units are returned and no hold lasts
+// chooseActionWhenScarce decides if units are scarce: most sold units are returned and no hold lasts
 // long, so that clients compete until the end.
-func (c *client) giveBack(ttl time.Duration) checker.Kind {
+func (c *client) chooseActionWhenScarce(ttl time.Duration) checker.Kind {
 	switch n := c.rand.IntN(100); {
 	case n < 10:
 		return checker.Confirm
-	case n < 50 && ttl == shortHold:
+	case n < 50 && ttl == shortTTL:
 		return ""
 	}
 	return checker.Cancel
 }
 
-// ids are the reservations that clients know, and the requests that they gave up after an
+// reservationLog are the reservations that clients know, and the requests that they gave up after an
 // answer that nothing was done or that units were short.
-type ids struct {
-	mu      sync.Mutex
-	all     []string
-	givenUp []givenUp
-	kept    []kept // to be asked for again
+type reservationLog struct {
+	mu        sync.Mutex
+	ids       []string
+	abandoned []abandonedRequest
+	accepted  []acceptedRequest // to be asked for again
 }
 
-type kept struct {
+type acceptedRequest struct {
 	request
 	id string
 }
 
-func (i *ids) keep(q request, id string) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	i.kept = append(i.kept, kept{q, id})
+func (l *reservationLog) addAccepted(req request, id string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.accepted = append(l.accepted, acceptedRequest{req, id})
 }
 
-type givenUp struct {
+type abandonedRequest struct {
 	request
-	told    []string
-	refused bool // false: the only answers were that nothing was done
+	attemptLog []string
+	rejected   bool // false: the only answers were that nothing was done
 }
 
-func (i *ids) giveUp(q givenUp) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	i.givenUp = append(i.givenUp, q)
+func (l *reservationLog) addAbandoned(req abandonedRequest) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.abandoned = append(l.abandoned, req)
 }
 
-func (i *ids) add(id string) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	i.all = append(i.all, id)
+func (l *reservationLog) addID(id string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.ids = append(l.ids, id)
 }

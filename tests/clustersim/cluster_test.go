@@ -17,44 +17,44 @@ import (
 )
 
 const (
-	hosts = 3
+	defaultHosts = 3
 
-	// usualDelay and usualSync are the longest times of a network hop and of a
+	// defaultMaxNetworkDelay and defaultMaxSyncDelay are the longest times of a network hop and of a
 	// sync without faults.
-	usualDelay = 2 * time.Millisecond
-	usualSync  = 20 * time.Millisecond
+	defaultMaxNetworkDelay = 2 * time.Millisecond
+	defaultMaxSyncDelay    = 20 * time.Millisecond
 
-	segment = 64 << 10 // small, so that segments change in a short run
+	walSegmentSize = 64 << 10 // small, so that segments change in a short run
 
-	maxDrift = 80 // ppm; two clocks may differ by 200
+	maxDriftPPM = 80 // ppm; two clocks may differ by 200
 )
 
 // cluster is a group of hosts with their network.
 type cluster struct {
-	t     *testing.T
-	dir   string
-	base  shard.Config
-	net   *memnet.Network
-	hosts []*host
-	lost  atomic.Int64 // sectors lost in power failures
+	t           *testing.T
+	dir         string
+	baseConfig  shard.Config
+	net         *memnet.Network
+	hosts       []*host
+	lostSectors atomic.Int64 // sectors lost in power failures
 
-	mu    sync.Mutex // guards the following fields
-	rand  *rand.Rand // of the network and the disks
-	delay time.Duration
-	sync  time.Duration
+	mu              sync.Mutex // guards the following fields
+	rand            *rand.Rand // of the network and the disks
+	maxNetworkDelay time.Duration
+	maxSyncDelay    time.Duration
 }
 
 func newCluster(t *testing.T, seed uint64, hosts, shards int) *cluster {
-	c := &cluster{t: t, dir: t.TempDir(), base: shard.DefaultConfig(), rand: rand.New(rand.NewPCG(seed, 7)), delay: usualDelay, sync: usualSync}
-	c.net = memnet.NewOver(memnet.NewWires(c.hop, nil))
+	c := &cluster{t: t, dir: t.TempDir(), baseConfig: shard.DefaultConfig(), rand: rand.New(rand.NewPCG(seed, 7)), maxNetworkDelay: defaultMaxNetworkDelay, maxSyncDelay: defaultMaxSyncDelay}
+	c.net = memnet.NewOver(memnet.NewWires(c.randomNetworkDelay, nil))
 	for i := range hosts {
 		name := fmt.Sprintf("n%d", i+1)
-		c.base.Initial = append(c.base.Initial, clusterconfig.Peer{ID: shardrpc.NodeID(name), Addr: name})
+		c.baseConfig.Initial = append(c.baseConfig.Initial, clusterconfig.Peer{ID: shardrpc.NodeID(name), Addr: name})
 	}
-	c.base.Shards, c.base.Logger = shards, quiet()
-	c.base.Retention = 24 * time.Hour
-	c.base.Storage = shard.Storage{
-		SnapshotEvery: 5 * time.Second, SnapshotAfter: 64, Trailing: 32, SegmentSize: segment, CacheSize: 64,
+	c.baseConfig.Shards, c.baseConfig.Logger = shards, newNodeLogger()
+	c.baseConfig.Retention = 24 * time.Hour
+	c.baseConfig.Storage = shard.Storage{
+		SnapshotEvery: 5 * time.Second, SnapshotAfter: 64, Trailing: 32, SegmentSize: walSegmentSize, CacheSize: 64,
 	}
 	for i := range hosts {
 		c.hosts = append(c.hosts, newHost(c, i))
@@ -62,37 +62,37 @@ func newCluster(t *testing.T, seed uint64, hosts, shards int) *cluster {
 	return c
 }
 
-// upTo draws a time.
-func (c *cluster) upTo(longest func() time.Duration) time.Duration {
+// randomDuration draws a time.
+func (c *cluster) randomDuration(longest func() time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return time.Duration(c.rand.Int64N(int64(longest())))
 }
 
-// hop is the delay of a packet.
-func (c *cluster) hop() time.Duration {
-	return 50*time.Microsecond + c.upTo(func() time.Duration { return c.delay })
+// randomNetworkDelay is the delay of a packet.
+func (c *cluster) randomNetworkDelay() time.Duration {
+	return 50*time.Microsecond + c.randomDuration(func() time.Duration { return c.maxNetworkDelay })
 }
 
-func (c *cluster) drift() int64 {
+func (c *cluster) randomDriftPPM() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.rand.Int64N(2*maxDrift+1) - maxDrift
+	return c.rand.Int64N(2*maxDriftPPM+1) - maxDriftPPM
 }
 
 func (c *cluster) newDisk() *simdisk.Disk {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return simdisk.New(c.rand.Uint64(), func() time.Duration {
-		return 100*time.Microsecond + c.upTo(func() time.Duration { return c.sync })
+		return 100*time.Microsecond + c.randomDuration(func() time.Duration { return c.maxSyncDelay })
 	})
 }
 
-// slow changes the maximum times of hops and syncs.
-func (c *cluster) slow(delay, sync time.Duration) {
+// setMaxDelays changes the maximum times of hops and syncs.
+func (c *cluster) setMaxDelays(delay, sync time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.delay, c.sync = delay, sync
+	c.maxNetworkDelay, c.maxSyncDelay = delay, sync
 }
 
 // openAll opens all nodes concurrently.
@@ -102,7 +102,7 @@ func (c *cluster) openAll() error {
 	var wg sync.WaitGroup
 	for i, h := range members {
 		wg.Go(func() {
-			if h.running() == nil {
+			if h.runningNode() == nil {
 				errs[i] = h.open()
 			}
 		})
@@ -117,7 +117,7 @@ func (c *cluster) close() {
 	for _, h := range c.hosts {
 		h.disk.Stall(false)
 		h.stop(c.t)
-		h.ending.Wait()
+		h.closingNodes.Wait()
 	}
 	c.net.Wires().Wait()
 }

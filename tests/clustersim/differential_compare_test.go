@@ -63,8 +63,8 @@ func (m *mismatch) String() string {
 type comparison struct {
 	one, several *shopCluster
 
-	script  callScript        // the steps so far
-	moments map[int]time.Time // the time just before each call's step, by call number
+	script    callScript        // the steps so far
+	callTimes map[int]time.Time // the time just before each call's step, by call number
 	// before and after are the states of the cluster with one shard around the current step, and afterSeveral is
 	// the state of the other cluster after it.
 	before, after, afterSeveral shopState
@@ -72,8 +72,8 @@ type comparison struct {
 	displaced map[int]displacement
 	// backorderedTogether contains the groups of reservations that got backordered units between the same two states.
 	backorderedTogether [][]int
-	// stayed contains the buyers who stayed on shard 0 when the other shards were activated.
-	stayed map[string]bool
+	// buyersOnShard0 contains the buyers who stayed on shard 0 when the other shards were activated.
+	buyersOnShard0 map[string]bool
 	// everLimited contains the SKUs for which the script has set max_per_buyer.
 	everLimited map[string]bool
 
@@ -87,21 +87,21 @@ type comparison struct {
 // second cluster starts with one active shard too.
 func compareClusters(t *testing.T, nodes int, splits bool, drive func(*comparison)) *comparison {
 	c := &comparison{
-		moments:     map[int]time.Time{},
-		displaced:   map[int]displacement{},
-		stayed:      map[string]bool{},
-		everLimited: map[string]bool{},
-		allowed:     map[string]int{},
-		succeeded:   map[string]int{},
+		callTimes:      map[int]time.Time{},
+		displaced:      map[int]displacement{},
+		buyersOnShard0: map[string]bool{},
+		everLimited:    map[string]bool{},
+		allowed:        map[string]int{},
+		succeeded:      map[string]int{},
 	}
-	activeShards := shards
+	activeShards := defaultShards
 	if splits {
 		activeShards = 1
 	}
 	inVirtualTime(t, func(t *testing.T) {
 		c.one = openShop(t, 1, 1, 1)
 		defer c.one.close()
-		c.several = openShop(t, nodes, shards, activeShards)
+		c.several = openShop(t, nodes, defaultShards, activeShards)
 		defer c.several.close()
 		drive(c)
 	})
@@ -119,8 +119,8 @@ func (c *comparison) runStep(step scriptStep) {
 	c.script = append(c.script, step)
 	c.before = c.after
 	for _, call := range step {
-		if _, retried := c.moments[call.number]; !retried {
-			c.moments[call.number] = today().Add(-settleTime / 3)
+		if _, retried := c.callTimes[call.number]; !retried {
+			c.callTimes[call.number] = wallNow().Add(-settleTime / 3)
 		}
 		if call.request().MaxPerBuyer > 0 {
 			c.everLimited[path.Base(call.path)] = true
@@ -131,10 +131,10 @@ func (c *comparison) runStep(step scriptStep) {
 		return
 	}
 
-	several := c.several.run(step, c.moment)
+	several := c.several.run(step, c.resolveTime)
 	stockOfSeveral := c.several.readStock()
 	step, several = c.dropDocumentedRejections(step, several)
-	one := c.one.run(step, c.moment)
+	one := c.one.run(step, c.resolveTime)
 	stockOfOne := c.one.readStock()
 	c.settle()
 
@@ -157,7 +157,7 @@ func (c *comparison) split(call scriptCall) {
 	}
 	for _, usage := range c.before {
 		if usage.number("counted") > 0 {
-			c.stayed[usage["buyer_id"]] = true
+			c.buyersOnShard0[usage["buyer_id"]] = true
 		}
 	}
 	c.settle()
@@ -165,11 +165,11 @@ func (c *comparison) split(call scriptCall) {
 	c.awaitExpiries()
 }
 
-// moment resolves a time placeholder. If shrinking has removed the call that it names, the next call is used.
-func (c *comparison) moment(placeholder string) string {
-	numbers := slices.Sorted(maps.Keys(c.moments))
+// resolveTime resolves a time placeholder. If shrinking has removed the call that it names, the next call is used.
+func (c *comparison) resolveTime(placeholder string) string {
+	numbers := slices.Sorted(maps.Keys(c.callTimes))
 	index, _ := slices.BinarySearch(numbers, placeholderNumber(placeholder))
-	return api.TimeOf(c.moments[numbers[min(index, len(numbers)-1)]]).String()
+	return api.TimeOf(c.callTimes[numbers[min(index, len(numbers)-1)]]).String()
 }
 
 // dropDocumentedRejections removes the calls that only several shards reject, with their responses. The cluster with
@@ -201,7 +201,7 @@ func (c *comparison) record(call scriptCall, response document) {
 	switch {
 	case call.operation() == "change" && buyer != "":
 		c.displaced[call.reservation()] = byBuyerChange
-	case response["http"] == "201" && c.stayed[buyer]: // The buyer can still move to another shard.
+	case response["http"] == "201" && c.buyersOnShard0[buyer]: // The buyer can still move to another shard.
 		c.displaced[call.number] = bySplit
 	}
 }

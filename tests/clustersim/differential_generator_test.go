@@ -81,34 +81,34 @@ func newCallGenerator(seed uint64) *callGenerator {
 	return g
 }
 
-// catalog returns the step that creates the SKUs. It also reports a shipment for each SKU, which counts require.
-func (g *callGenerator) catalog() scriptStep {
+// catalogStep returns the step that creates the SKUs. It also reports a shipment for each SKU, which counts require.
+func (g *callGenerator) catalogStep() scriptStep {
 	var step scriptStep
 	for _, sku := range shopSKUs {
-		step = append(step, g.numbered(g.create(sku)))
+		step = append(step, g.withNumber(g.create(sku)))
 		if g.chance(80) {
 			call := postCall("/v1/skus/"+sku+"/ship", jsonObject{"sold_before": "2000-01-01T00:00:00Z"})
-			step = append(step, g.numbered(call))
+			step = append(step, g.withNumber(call))
 		}
 	}
 	components := []api.Line{{SKU: shopSKUs[0], Quantity: 1}, {SKU: shopSKUs[1], Quantity: 2}}
-	return append(step, g.numbered(newCall(http.MethodPut, "/v1/skus/"+bundleSKU, jsonObject{"components": components})))
+	return append(step, g.withNumber(newCall(http.MethodPut, "/v1/skus/"+bundleSKU, jsonObject{"components": components})))
 }
 
 // split returns the step that activates all shards.
-func (g *callGenerator) split() scriptStep { return scriptStep{g.numbered(postCall(splitPath, nil))} }
+func (g *callGenerator) split() scriptStep { return scriptStep{g.withNumber(postCall(splitPath, nil))} }
 
 // step returns the next random step.
 func (g *callGenerator) step(state shopState) scriptStep {
 	g.state = state
 	call := g.randomCall()
 	if waiter, ok := g.waiterFor(call); ok && g.chance(50) {
-		return scriptStep{g.numbered(waiter), g.numbered(call)}
+		return scriptStep{g.withNumber(waiter), g.withNumber(call)}
 	}
-	step := scriptStep{g.numbered(call)}
+	step := scriptStep{g.withNumber(call)}
 	for len(step) < maxCallsPerStep && g.takesEffectAtOnce(call) && g.chance(40) {
 		call = g.randomCall()
-		step = append(step, g.numbered(call))
+		step = append(step, g.withNumber(call))
 	}
 	return step
 }
@@ -175,8 +175,8 @@ func (g *callGenerator) randomCall() scriptCall {
 	}
 }
 
-// numbered gives a call the next number, unless the call is a retry.
-func (g *callGenerator) numbered(call scriptCall) scriptCall {
+// withNumber gives a call the next number, unless the call is a retry.
+func (g *callGenerator) withNumber(call scriptCall) scriptCall {
 	if call.number == 0 {
 		call.number = len(g.calls) + 1
 		g.calls = append(g.calls, call)
@@ -238,7 +238,7 @@ func (g *callGenerator) confirm() (scriptCall, bool) {
 	number, ok := g.reservation("reserved", "expired")
 	var body jsonObject
 	if g.chance(15) {
-		body = jsonObject{"lines": g.partOf(number)}
+		body = jsonObject{"lines": g.randomPartOf(number)}
 	}
 	return g.withRevision(reservationCall(number, "confirm", body)), ok
 }
@@ -281,7 +281,7 @@ func (g *callGenerator) exchange() (scriptCall, bool) {
 		body["lines"] = g.cart()
 	}
 	if len(body) == 0 || g.chance(80) {
-		body["instead_of"] = g.partOf(number)
+		body["instead_of"] = g.randomPartOf(number)
 	}
 	return reservationCall(number, "exchange", body), ok
 }
@@ -290,14 +290,14 @@ func (g *callGenerator) ship() (scriptCall, bool) {
 	number, ok := g.reservation("confirmed")
 	body := jsonObject{}
 	if g.chance(50) {
-		body["lines"] = g.partOf(number)
+		body["lines"] = g.randomPartOf(number)
 	}
 	return reservationCall(number, "ship", g.maybeDated(body)), ok
 }
 
 func (g *callGenerator) returnUnits() (scriptCall, bool) {
 	number, ok := g.reservation("confirmed")
-	lines := g.partOf(number)
+	lines := g.randomPartOf(number)
 	body := jsonObject{}
 	if g.chance(80) {
 		body["lines"] = lines
@@ -330,7 +330,7 @@ func (g *callGenerator) returnBeforeCount() (scriptCall, bool) {
 }
 
 func (g *callGenerator) shipSoldBefore() (scriptCall, bool) {
-	return postCall("/v1/skus/"+g.sku()+"/ship", g.maybeDated(jsonObject{"sold_before": g.moment()})), true
+	return postCall("/v1/skus/"+g.sku()+"/ship", g.maybeDated(jsonObject{"sold_before": g.timePlaceholder()})), true
 }
 
 func (g *callGenerator) restock() (scriptCall, bool) {
@@ -347,7 +347,7 @@ func (g *callGenerator) count() (scriptCall, bool) {
 	levels := g.state.sku(sku)
 	body := jsonObject{"counted": max(0, levels.number("on_hand")+oneOf(g, -3, -1, 0, 1, 2))}
 	if g.chance(70) {
-		body["counted_at"] = g.moment()
+		body["counted_at"] = g.timePlaceholder()
 	} else {
 		body["booked"] = levels.number("booked")
 	}
@@ -434,8 +434,8 @@ func (g *callGenerator) skuOf(number int) string {
 	return oneOf(g, skus...)
 }
 
-// partOf returns lines with some units of a reservation.
-func (g *callGenerator) partOf(number int) []api.Line {
+// randomPartOf returns lines with some units of a reservation.
+func (g *callGenerator) randomPartOf(number int) []api.Line {
 	return []api.Line{{SKU: g.skuOf(number), Quantity: oneOf[int64](g, 1, 1, 1, 2)}}
 }
 
@@ -455,13 +455,13 @@ func (g *callGenerator) etag(version int) string {
 // maybeDated sometimes adds happened_at to the body of a stock movement.
 func (g *callGenerator) maybeDated(body jsonObject) jsonObject {
 	if g.uses("count", 50) {
-		body["happened_at"] = g.moment()
+		body["happened_at"] = g.timePlaceholder()
 	}
 	return body
 }
 
-// moment returns a placeholder for the present or the recent past.
-func (g *callGenerator) moment() string {
+// timePlaceholder returns a placeholder for the present or the recent past.
+func (g *callGenerator) timePlaceholder() string {
 	return fmt.Sprintf("<time:%d>", max(1, len(g.calls)+1-oneOf(g, 0, 0, 2, 5, 10, 20)))
 }
 

@@ -19,10 +19,10 @@ import (
 )
 
 const (
-	// shopHop and shopSync are the longest network hop and the longest fsync. They are short, so that a cluster
+	// shopMaxNetworkDelay and shopMaxSyncDelay are the longest network hop and the longest fsync. They are short, so that a cluster
 	// settles quickly.
-	shopHop  = 500 * time.Microsecond
-	shopSync = 2 * time.Millisecond
+	shopMaxNetworkDelay = 500 * time.Microsecond
+	shopMaxSyncDelay    = 2 * time.Millisecond
 
 	// electionTime is how long a new cluster gets to elect its leaders.
 	electionTime = 5 * time.Second
@@ -50,21 +50,21 @@ type shopCluster struct {
 // openShop starts a cluster. Its hash secret is fixed, so that a script reaches the same shards in every run.
 func openShop(t *testing.T, nodes, shards, activeShards int) *shopCluster {
 	c := newCluster(t, 1, nodes, shards)
-	c.base.InUse = activeShards
-	c.slow(shopHop, shopSync)
+	c.baseConfig.InUse = activeShards
+	c.setMaxDelays(shopMaxNetworkDelay, shopMaxSyncDelay)
 	if err := c.openAll(); err != nil {
 		t.Fatalf("start the cluster: %v", err)
 	}
 	<-time.After(electionTime)
-	ctx, cancel := context.WithTimeout(context.Background(), startLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	if _, err := c.hosts[0].running().Change(ctx, clusterconfig.Rekey(shopSecret, activeShards, false)); err != nil {
+	if _, err := c.hosts[0].runningNode().Change(ctx, clusterconfig.Rekey(shopSecret, activeShards, false)); err != nil {
 		c.close()
 		t.Fatalf("set the hash secret: %v", err)
 	}
 	<-time.After(time.Second) // All nodes learn the secret.
 	for _, h := range c.hosts {
-		h.data, h.ops = handlers(h.running(), c.base.Logger)
+		h.dataHandler, h.adminHandler = newHandlers(h.runningNode(), c.baseConfig.Logger)
 	}
 	return &shopCluster{cluster: c, ids: map[int]string{}}
 }
@@ -108,9 +108,9 @@ func (s *shopCluster) send(call scriptCall) document {
 	if call.ifMatch != "" {
 		request.Header.Set("If-Match", call.ifMatch)
 	}
-	handler := h.data
+	handler := h.dataHandler
 	if strings.HasPrefix(path, "/v1/skus") || path == splitPath {
-		handler = h.ops
+		handler = h.adminHandler
 	}
 	response := httptest.NewRecorder()
 	handler.ServeHTTP(response, request)
@@ -123,7 +123,7 @@ func (s *shopCluster) send(call scriptCall) document {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.ids[call.number] = reservation.ID
-		s.expiries = append(s.expiries, virtual(reservation.ExpiresAt.Time()))
+		s.expiries = append(s.expiries, toVirtualTime(reservation.ExpiresAt.Time()))
 	}
 	return documentOf(response)
 }
@@ -185,8 +185,8 @@ func (s *shopCluster) readAll() shopState {
 // items of a list are named by their SKU, as in "lines.cap.quantity". The field "http" is the status code.
 type document map[string]string
 
-// incomparable lists the fields that describe the cluster rather than the shop, and texts that contain such fields.
-var incomparable = []string{"id", "buckets", "shards", "detail"}
+// incomparableFields lists the fields that describe the cluster rather than the shop, and texts that contain such fields.
+var incomparableFields = []string{"id", "buckets", "shards", "detail"}
 
 func documentOf(response *httptest.ResponseRecorder) document {
 	d := document{"http": strconv.Itoa(response.Code)}
@@ -206,7 +206,7 @@ func documentOf(response *httptest.ResponseRecorder) document {
 // add adds a decoded JSON value under the given name. Of a timestamp, only its presence is kept.
 func (d document) add(name string, value any) {
 	field := name[strings.LastIndex(name, ".")+1:]
-	if slices.Contains(incomparable, field) {
+	if slices.Contains(incomparableFields, field) {
 		return
 	}
 	switch value := value.(type) {

@@ -37,8 +37,8 @@ var expectedCoverage = []struct {
 // Every third script starts with one active shard and activates the others later.
 func TestDifferential(t *testing.T) {
 	// With -short, the seeds after this one need only one node.
-	first := number(t, seedEnv, rand.Uint64N(1<<32)*threeNodesEvery+1)
-	count := scriptsPerSeed * number(t, seedsEnv, usualSeeds)
+	first := uintFromEnv(t, seedEnv, rand.Uint64N(1<<32)*threeNodesEvery+1)
+	count := scriptsPerSeed * uintFromEnv(t, seedsEnv, defaultSeeds)
 	if os.Getenv(seedEnv) != "" && os.Getenv(seedsEnv) == "" {
 		count = 1
 	} else if testing.Short() {
@@ -48,7 +48,7 @@ func TestDifferential(t *testing.T) {
 	for seed := first; seed < first+count; seed++ {
 		nodes := 1
 		if seed%threeNodesEvery == 0 {
-			nodes = hosts
+			nodes = defaultHosts
 		}
 		result := runRandomScript(t, seed, nodes)
 		if result.undocumented != nil {
@@ -105,7 +105,7 @@ func runRandomScript(t *testing.T, seed uint64, nodes int) *comparison {
 	generator := newCallGenerator(seed)
 	splits := seed%3 == 0
 	return compareClusters(t, nodes, splits, func(c *comparison) {
-		c.runStep(generator.catalog())
+		c.runStep(generator.catalogStep())
 		for i := range stepsPerScript {
 			if splits && i == stepsPerScript/3 {
 				c.runStep(generator.split())

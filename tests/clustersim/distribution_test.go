@@ -21,8 +21,8 @@ const (
 	distributionTime = 2 * time.Second
 )
 
-// pulls returns how often a shard has requested units from another one.
-func (s *catalogueShop) pulls() (sum uint64) {
+// pullCount returns how often a shard has requested units from another one.
+func (s *catalogueShop) pullCount() (sum uint64) {
 	s.collectors.mu.Lock()
 	defer s.collectors.mu.Unlock()
 	for _, collector := range s.collectors.all {
@@ -100,9 +100,9 @@ func (s *catalogueShop) expectSoldOut(skus int, reserved int64) {
 // expectFewPulls sells units of each SKU, and checks that at most 5% of the reservations need a pull.
 func (s *catalogueShop) expectFewPulls(when string, skus, units int) {
 	s.t.Helper()
-	before := s.pulls()
+	before := s.pullCount()
 	s.expectAll(when, s.sellEach(skus, units), http.StatusCreated)
-	if pulls := s.pulls() - before; pulls > uint64(skus*units/20) {
+	if pulls := s.pullCount() - before; pulls > uint64(skus*units/20) {
 		s.t.Errorf("%s: expected at most %d pulls for %d reservations, got %d", when, skus*units/20, skus*units, pulls)
 	}
 }
@@ -111,7 +111,7 @@ func TestDistributedCatalogue(t *testing.T) {
 	const skus, onHand = 30, 30
 	withCatalogue(t, 3, skus, onHand, func(shop *catalogueShop) {
 		<-time.After(distributionTime)
-		if units := shop.counter(distributedUnits); units != skus*onHand*2/3 {
+		if units := shop.counterSum(distributedUnits); units != skus*onHand*2/3 {
 			shop.t.Errorf("expected %d distributed units, got %v", skus*onHand*2/3, units)
 		}
 		shop.expectFewPulls("new stock", skus, onHand/2)
@@ -125,7 +125,7 @@ func TestDistributedCatalogue(t *testing.T) {
 
 		shop.expectAll("the second half", shop.sellEach(skus, onHand/2), http.StatusCreated)
 		shop.expectSoldOut(skus, onHand)
-		if shop.pulls() == 0 {
+		if shop.pullCount() == 0 {
 			shop.t.Error("expected pulls for the last units, got none")
 		}
 		shop.restockEach(skus, onHand)
@@ -141,7 +141,7 @@ func TestFailoverDuringDistribution(t *testing.T) {
 	withCatalogue(t, 3, skus, 0, func(shop *catalogueShop) {
 		<-time.After(distributionTime)
 		shop.restockEach(skus, units)
-		for waited := time.Duration(0); shop.counter(distributedUnits) == 0; waited += time.Millisecond {
+		for waited := time.Duration(0); shop.counterSum(distributedUnits) == 0; waited += time.Millisecond {
 			if waited > distributionTime {
 				shop.t.Fatal("expected the restock to be distributed, but no units were sent")
 			}
@@ -159,13 +159,13 @@ func TestFailoverDuringDistribution(t *testing.T) {
 // TestDistributionAfterSplit activates the other shards during a sale. Demand alone then distributes the stock.
 func TestDistributionAfterSplit(t *testing.T) {
 	const skus, onHand = 10, 90
-	oneActiveShard := func(c *cluster) { c.base.InUse = 1 }
+	oneActiveShard := func(c *cluster) { c.baseConfig.InUse = 1 }
 	withCatalogue(t, 3, skus, onHand, func(shop *catalogueShop) {
 		var load sync.WaitGroup
 		load.Go(func() { shop.expectAll("during the split", shop.sellEach(skus, 25), http.StatusCreated) })
-		ctx, cancel := context.WithTimeout(context.Background(), startLimit)
+		ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 		defer cancel()
-		_, err := shop.hosts[0].running().Change(ctx, clusterconfig.Change{Op: clusterconfig.Split})
+		_, err := shop.hosts[0].runningNode().Change(ctx, clusterconfig.Change{Op: clusterconfig.Split})
 		load.Wait()
 		if err != nil {
 			shop.t.Fatal(err)
@@ -173,7 +173,7 @@ func TestDistributionAfterSplit(t *testing.T) {
 		<-time.After(distributionTime)
 		shop.expectAll("after the split", shop.sellEach(skus, 5), http.StatusCreated)
 		<-time.After(distributionTime)
-		if shop.counter(distributedUnits) == 0 {
+		if shop.counterSum(distributedUnits) == 0 {
 			shop.t.Error("expected the first pulls to trigger a distribution, but no units were sent")
 		}
 		shop.expectFewPulls("distributed stock", skus, 15)

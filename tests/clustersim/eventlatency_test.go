@@ -37,7 +37,7 @@ func TestEventLatency(t *testing.T) {
 			<-time.After(pause)
 			reservation := shop.reserve(1)
 			due["reservation.reserved "+reservation.ID] = time.Now()
-			due["reservation.expired "+reservation.ID] = virtual(reservation.ExpiresAt.Time())
+			due["reservation.expired "+reservation.ID] = toVirtualTime(reservation.ExpiresAt.Time())
 		}
 		<-time.After(10 * time.Second)
 
@@ -94,13 +94,13 @@ type quietShop struct {
 func withQuietShop(t *testing.T, test func(*quietShop)) {
 	inVirtualTime(t, func(t *testing.T) {
 		shop := &quietShop{cluster: newCluster(t, 1, 4, 1)}
-		shop.slow(usualDelay, 5*time.Millisecond)
+		shop.setMaxDelays(defaultMaxNetworkDelay, 5*time.Millisecond)
 		defer shop.close()
 		if err := shop.openAll(); err != nil {
 			t.Fatal(err)
 		}
 		<-time.After(20 * time.Second) // The preferred host takes over the leadership.
-		replicas := shop.hosts[0].running().Cluster().Hosts[0]
+		replicas := shop.hosts[0].runningNode().Cluster().Hosts[0]
 		if len(replicas) != 3 {
 			t.Fatalf("expected 3 replicas, got %v", replicas)
 		}
@@ -152,7 +152,7 @@ func (s *quietShop) openStream(h *host, after string) *eventStream {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	stream := &eventStream{ResponseRecorder: httptest.NewRecorder(), host: h.name, cancel: cancel}
 	request := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://"+h.name+"/v1/events?after="+after, nil)
-	stream.serving.Go(func() { h.data.ServeHTTP(stream, request) })
+	stream.serving.Go(func() { h.dataHandler.ServeHTTP(stream, request) })
 	return stream
 }
 

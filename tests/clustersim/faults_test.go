@@ -21,221 +21,221 @@ import (
 // fault is a fault of a cluster. begin starts it and returns the function that
 // ends it; the caller restarts nodes that have ended.
 type fault struct {
-	name  string
-	begin func(r *run, d *rand.Rand) (mend func() error, err error)
+	name   string
+	inject func(r *simulation, d *rand.Rand) (mend func() error, err error)
 }
 
-const clockIsSet = "a clock is set"
+const clockJumpFault = "a clock is set"
 
-// faults are all faults. Several may happen at once.
-var faults = []fault{
-	{"a host is cut off", isolate},
-	{"a link is cut in one direction", cutOneWay},
+// allFaults are all faults. Several may happen at once.
+var allFaults = []fault{
+	{"a host is cut off", isolateHost},
+	{"a link is cut in one direction", cutLinkOneWay},
 	{"a link is cut", cutLink},
-	{"connections break", breakStreams},
-	{"the network is slow", slowDown},
-	{"a host stands still", pause},
-	{"processes are killed", killSome},
+	{"connections break", breakConnections},
+	{"the network is slow", slowNetworkAndDisks},
+	{"a host stands still", pauseHost},
+	{"processes are killed", killRandomNodes},
 	{"hosts lose power", losePower},
-	{"a node is stopped", stopOne},
+	{"a node is stopped", stopRandomNode},
 	{"a disk stalls", stallDisk},
 	{"syncs fail", failSyncs},
 	{"a disk is full", fillDisk},
-	{clockIsSet, setClock},
-	{"a file is damaged", damage},
+	{clockJumpFault, jumpClock},
+	{"a file is damaged", damageFile},
 }
 
-func nothing() error { return nil }
+func noHeal() error { return nil }
 
-func (r *run) draw(d *rand.Rand) *host { return r.hosts[d.IntN(len(r.hosts))] }
+func (sim *simulation) randomHost(rng *rand.Rand) *host { return sim.hosts[rng.IntN(len(sim.hosts))] }
 
-// some draws one or more hosts.
-func (r *run) some(d *rand.Rand) (all []*host) {
-	for _, i := range d.Perm(len(r.hosts))[:1+d.IntN(len(r.hosts))] {
-		all = append(all, r.hosts[i])
+// randomHosts draws one or more hosts.
+func (sim *simulation) randomHosts(rng *rand.Rand) (all []*host) {
+	for _, i := range rng.Perm(len(sim.hosts))[:1+rng.IntN(len(sim.hosts))] {
+		all = append(all, sim.hosts[i])
 	}
 	return all
 }
 
-func isolate(r *run, d *rand.Rand) (func() error, error) {
-	h := r.draw(d)
-	r.net.Isolate(h.name, true)
-	r.note("%s is cut off", h.name)
-	return func() error { r.net.Isolate(h.name, false); return nil }, nil
+func isolateHost(sim *simulation, rng *rand.Rand) (func() error, error) {
+	h := sim.randomHost(rng)
+	sim.net.Isolate(h.name, true)
+	sim.logf("%s is cut off", h.name)
+	return func() error { sim.net.Isolate(h.name, false); return nil }, nil
 }
 
-// link draws two hosts.
-func (r *run) link(d *rand.Rand) (a, b string) {
-	two := d.Perm(len(r.hosts))[:2]
-	return r.hosts[two[0]].name, r.hosts[two[1]].name
+// randomLink draws two hosts.
+func (sim *simulation) randomLink(rng *rand.Rand) (a, b string) {
+	two := rng.Perm(len(sim.hosts))[:2]
+	return sim.hosts[two[0]].name, sim.hosts[two[1]].name
 }
 
-func cutOneWay(r *run, d *rand.Rand) (func() error, error) {
-	from, to := r.link(d)
-	r.net.Wires().Cut(from, to, true)
-	r.note("%s no longer hears %s", to, from)
-	return func() error { r.net.Wires().Cut(from, to, false); return nil }, nil
+func cutLinkOneWay(sim *simulation, rng *rand.Rand) (func() error, error) {
+	from, to := sim.randomLink(rng)
+	sim.net.Wires().Cut(from, to, true)
+	sim.logf("%s no longer hears %s", to, from)
+	return func() error { sim.net.Wires().Cut(from, to, false); return nil }, nil
 }
 
-func cutLink(r *run, d *rand.Rand) (func() error, error) {
-	a, b := r.link(d)
-	r.net.Wires().Cut(a, b, true)
-	r.net.Wires().Cut(b, a, true)
-	r.note("%s and %s do not hear each other", a, b)
+func cutLink(sim *simulation, rng *rand.Rand) (func() error, error) {
+	a, b := sim.randomLink(rng)
+	sim.net.Wires().Cut(a, b, true)
+	sim.net.Wires().Cut(b, a, true)
+	sim.logf("%s and %s do not hear each other", a, b)
 	return func() error {
-		r.net.Wires().Cut(a, b, false)
-		r.net.Wires().Cut(b, a, false)
+		sim.net.Wires().Cut(a, b, false)
+		sim.net.Wires().Cut(b, a, false)
 		return nil
 	}, nil
 }
 
-func breakStreams(r *run, d *rand.Rand) (func() error, error) {
-	a, b := r.link(d)
-	r.net.Break(a, b)
-	r.note("connections of %s and %s break", a, b)
-	return nothing, nil
+func breakConnections(sim *simulation, rng *rand.Rand) (func() error, error) {
+	a, b := sim.randomLink(rng)
+	sim.net.Break(a, b)
+	sim.logf("connections of %s and %s break", a, b)
+	return noHeal, nil
 }
 
-func slowDown(r *run, d *rand.Rand) (func() error, error) {
-	delay, sync := time.Duration(1+d.Int64N(60))*time.Millisecond, time.Duration(1+d.Int64N(100))*time.Millisecond
-	r.note("hops take up to %v and syncs up to %v", delay, sync)
-	r.slow(delay, sync)
-	return func() error { r.slow(usualDelay, usualSync); return nil }, nil
+func slowNetworkAndDisks(sim *simulation, rng *rand.Rand) (func() error, error) {
+	delay, sync := time.Duration(1+rng.Int64N(60))*time.Millisecond, time.Duration(1+rng.Int64N(100))*time.Millisecond
+	sim.logf("hops take up to %v and syncs up to %v", delay, sync)
+	sim.setMaxDelays(delay, sync)
+	return func() error { sim.setMaxDelays(defaultMaxNetworkDelay, defaultMaxSyncDelay); return nil }, nil
 }
 
-func pause(r *run, d *rand.Rand) (func() error, error) {
-	h := r.draw(d)
-	r.note("%s stands still", h.name)
-	h.pause(true)
-	return func() error { h.pause(false); return nil }, nil
+func pauseHost(sim *simulation, rng *rand.Rand) (func() error, error) {
+	h := sim.randomHost(rng)
+	sim.logf("%s stands still", h.name)
+	h.setPaused(true)
+	return func() error { h.setPaused(false); return nil }, nil
 }
 
-func killSome(r *run, d *rand.Rand) (func() error, error) {
-	for _, h := range r.some(d) {
-		r.note("%s is killed", h.name)
+func killRandomNodes(sim *simulation, rng *rand.Rand) (func() error, error) {
+	for _, h := range sim.randomHosts(rng) {
+		sim.logf("%s is killed", h.name)
 		if err := h.kill(); err != nil {
 			return nil, err
 		}
 	}
-	return nothing, nil
+	return noHeal, nil
 }
 
-func losePower(r *run, d *rand.Rand) (func() error, error) {
-	for _, h := range r.some(d) {
-		left := h.disk.Draw()
-		r.note("%s loses its power; left is %v", h.name, left)
-		if err := h.crash(left); err != nil {
+func losePower(sim *simulation, rng *rand.Rand) (func() error, error) {
+	for _, h := range sim.randomHosts(rng) {
+		leftover := h.disk.Draw()
+		sim.logf("%s loses its power; left is %v", h.name, leftover)
+		if err := h.losePower(leftover); err != nil {
 			return nil, err
 		}
 	}
-	return nothing, nil
+	return noHeal, nil
 }
 
-func stopOne(r *run, d *rand.Rand) (func() error, error) {
-	h := r.draw(d)
-	r.note("%s is stopped", h.name)
-	h.stop(r.t)
-	return nothing, nil
+func stopRandomNode(sim *simulation, rng *rand.Rand) (func() error, error) {
+	h := sim.randomHost(rng)
+	sim.logf("%s is stopped", h.name)
+	h.stop(sim.t)
+	return noHeal, nil
 }
 
-func stallDisk(r *run, d *rand.Rand) (func() error, error) {
-	h := r.draw(d)
+func stallDisk(sim *simulation, rng *rand.Rand) (func() error, error) {
+	h := sim.randomHost(rng)
 	h.disk.Stall(true)
-	r.note("the disk of %s stalls", h.name)
+	sim.logf("the disk of %s stalls", h.name)
 	return func() error { h.disk.Stall(false); return nil }, nil
 }
 
 // failSyncs makes a node stop itself. Its unwritten data is lost if the power
 // fails afterwards; otherwise it is still in the page cache.
-func failSyncs(r *run, d *rand.Rand) (func() error, error) {
-	h := r.draw(d)
-	power := d.IntN(2) == 0
-	r.note("syncs of %s fail; then the power: %v", h.name, power)
+func failSyncs(sim *simulation, rng *rand.Rand) (func() error, error) {
+	h := sim.randomHost(rng)
+	losesPower := rng.IntN(2) == 0
+	sim.logf("syncs of %s fail; then the power: %v", h.name, losesPower)
 	h.disk.Fail(true)
 	return func() error {
 		h.disk.Fail(false)
-		if power {
-			return h.crash(simdisk.Sectors)
+		if losesPower {
+			return h.losePower(simdisk.Sectors)
 		}
 		return nil
 	}, nil
 }
 
-func fillDisk(r *run, d *rand.Rand) (func() error, error) {
-	h := r.draw(d)
+func fillDisk(sim *simulation, rng *rand.Rand) (func() error, error) {
+	h := sim.randomHost(rng)
 	h.disk.Fill(true)
-	r.note("the disk of %s is full", h.name)
+	sim.logf("the disk of %s is full", h.name)
 	return func() error { h.disk.Fill(false); return nil }, nil
 }
 
-// setClock sets one host's wall clock until the next time or the end of the run.
+// jumpClock sets one host's wall clock until the next time or the end of the run.
 // All others are right, so a majority is.
-func setClock(r *run, d *rand.Rand) (func() error, error) {
-	for _, h := range r.hosts {
-		h.clock.jump.Store(0)
+func jumpClock(sim *simulation, rng *rand.Rand) (func() error, error) {
+	for _, h := range sim.hosts {
+		h.clock.wallOffset.Store(0)
 	}
-	by := time.Duration(d.Int64N(int64(48*time.Hour))) - 24*time.Hour
-	h := r.draw(d)
-	r.note("the clock of %s is set by %v", h.name, by)
-	h.clock.jump.Store(int64(by))
-	return nothing, nil
+	offset := time.Duration(rng.Int64N(int64(48*time.Hour))) - 24*time.Hour
+	h := sim.randomHost(rng)
+	sim.logf("the clock of %s is set by %v", h.name, offset)
+	h.clock.wallOffset.Store(int64(offset))
+	return noHeal, nil
 }
 
-// damage flips a bit in a file of a stopped host. The other two must have
+// damageFile flips a bit in a file of a stopped host. The other two must have
 // answered without it before: then they have everything that was acknowledged,
 // and one replica may be lost. The damaged node must start, or report the damage
 // and be rebuilt.
-func damage(r *run, d *rand.Rand) (func() error, error) {
-	r.whole()
-	h := r.draw(d)
+func damageFile(sim *simulation, rng *rand.Rand) (func() error, error) {
+	sim.waitUntilHealthy()
+	h := sim.randomHost(rng)
 	if err := h.kill(); err != nil {
 		return nil, err
 	}
-	r.progress()
-	small, err := filepath.Glob(filepath.Join(h.dir(), "*.json"))
+	sim.waitForProgress()
+	identityFiles, err := filepath.Glob(filepath.Join(h.dir(), "*.json"))
 	if err != nil {
 		return nil, err
 	}
-	if len(small) > 0 && d.IntN(4) == 0 {
-		return damageSmall(r, h, small[d.IntN(len(small))], d)
+	if len(identityFiles) > 0 && rng.IntN(4) == 0 {
+		return damageIdentityFile(sim, h, identityFiles[rng.IntN(len(identityFiles))], rng)
 	}
-	path, err := flip(h.dir(), d)
+	path, err := flipBitInRandomFile(h.dir(), rng)
 	if err != nil {
 		return nil, err
 	}
-	r.note("%s is damaged", path)
-	return func() error { return r.repair(h, path) }, nil
+	sim.logf("%s is damaged", path)
+	return func() error { return sim.restartDamagedNode(h, path) }, nil
 }
 
-// damageSmall flips a bit in a file with the identity of the node or the
+// damageIdentityFile flips a bit in a file with the identity of the node or the
 // cluster. The node must start unchanged, or report the damage; then it gets its
 // copy back.
-func damageSmall(r *run, h *host, path string, d *rand.Rand) (func() error, error) {
-	whole, err := os.ReadFile(path)
+func damageIdentityFile(sim *simulation, h *host, path string, rng *rand.Rand) (func() error, error) {
+	original, err := os.ReadFile(path)
 	if err == nil {
-		err = flipIn(path, int64(len(whole)), d)
+		err = flipBitInFile(path, int64(len(original)), rng)
 	}
-	r.note("%s is damaged", path)
+	sim.logf("%s is damaged", path)
 	return func() error {
-		h.connect()
+		h.reconnect()
 		switch err := h.open(); {
 		case err == nil:
-			r.counts["damage without a consequence"]++
+			sim.faultCounts["damage without a consequence"]++
 		case strings.Contains(err.Error(), path+" is corrupt"):
-			r.counts["damage found at the start"]++
-			if err := errors.Join(os.WriteFile(path, whole, 0o600), h.open()); err != nil {
+			sim.faultCounts["damage found at the start"]++
+			if err := errors.Join(os.WriteFile(path, original, 0o600), h.open()); err != nil {
 				return fmt.Errorf("%s: open with its own %s: %w", h.name, path, err)
 			}
 		default:
 			return fmt.Errorf("%s: open with a damaged %s: %w", h.name, path, err)
 		}
-		r.whole()
+		sim.waitUntilHealthy()
 		return nil
 	}, err
 }
 
-// flip flips a bit in one of the files below a directory.
-func flip(dir string, d *rand.Rand) (path string, err error) {
+// flipBitInRandomFile flips a bit in one of the files below a directory.
+func flipBitInRandomFile(dir string, rng *rand.Rand) (path string, err error) {
 	all := map[string]int64{}
 	err = filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
@@ -253,35 +253,35 @@ func flip(dir string, d *rand.Rand) (path string, err error) {
 	if err != nil || len(all) == 0 {
 		return "", errors.Join(err, errors.New("there is no file to damage"))
 	}
-	path = slices.Sorted(maps.Keys(all))[d.IntN(len(all))]
-	return path, flipIn(path, all[path], d)
+	path = slices.Sorted(maps.Keys(all))[rng.IntN(len(all))]
+	return path, flipBitInFile(path, all[path], rng)
 }
 
-// flipIn flips a bit in a file.
-func flipIn(path string, size int64, d *rand.Rand) error {
+// flipBitInFile flips a bit in a file.
+func flipBitInFile(path string, size int64, rng *rand.Rand) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
-	at, b := d.Int64N(size), make([]byte, 1)
-	_, err = f.ReadAt(b, at)
-	b[0] ^= 1 << d.IntN(8)
+	offset, b := rng.Int64N(size), make([]byte, 1)
+	_, err = f.ReadAt(b, offset)
+	b[0] ^= 1 << rng.IntN(8)
 	if err == nil {
-		_, err = f.WriteAt(b, at)
+		_, err = f.WriteAt(b, offset)
 	}
 	return errors.Join(err, f.Close())
 }
 
-// repair follows the advice of a damaged node.
-func (r *run) repair(h *host, path string) error {
-	h.connect()
+// restartDamagedNode follows the advice of a damaged node.
+func (sim *simulation) restartDamagedNode(h *host, path string) error {
+	h.reconnect()
 	err := h.open()
 	var damaged *wal.DamageError
 	switch {
 	case err == nil:
-		r.counts["damage without a consequence"]++
+		sim.faultCounts["damage without a consequence"]++
 	case errors.As(err, &damaged) && strings.HasPrefix(damaged.Path, h.dir()):
-		r.counts["damage found at the start"]++
+		sim.faultCounts["damage found at the start"]++
 		advice := regexp.MustCompile(`move the directory (\S+) away`).FindStringSubmatch(damaged.Repair)
 		if err := os.RemoveAll(advice[1]); err != nil {
 			return err
@@ -292,12 +292,12 @@ func (r *run) repair(h *host, path string) error {
 	default:
 		return fmt.Errorf("%s: open with a damaged %s: %w", h.name, path, err)
 	}
-	r.whole()
+	sim.waitUntilHealthy()
 	return nil
 }
 
-// excused reports whether a node may stop itself with this error.
-func excused(err error) bool {
+// isExpectedFatalError reports whether a node may stop itself with this error.
+func isExpectedFatalError(err error) bool {
 	const stuck, slow, removed = "uncommitted entries", "the disk has not responded", "its data directory can no longer be used" // shard/conflict.go, shard/storage/wal, shard/cluster/clusterconfig
 	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENOSPC) ||
 		strings.Contains(err.Error(), stuck) || strings.Contains(err.Error(), slow) || strings.Contains(err.Error(), removed)

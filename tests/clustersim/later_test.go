@@ -14,121 +14,121 @@ import (
 // longAgo is before any run.
 const longAgo = "1999-12-31T00:00:00Z"
 
-// middleHold extends some short holds: long enough to be visible after their original
+// mediumTTL extends some short holds: long enough to be visible after their original
 // expiry, short enough to expire during a run.
-const middleHold = 6 * time.Second
+const mediumTTL = 6 * time.Second
 
 // extend extends a reservation and returns its new lifetime. Some, also of those that would
 // expire soon, live until their client ends them.
-func (c *client) extend(made checker.Call, id string, ttl time.Duration) (time.Duration, error) {
-	longer := longHold
-	if ttl == shortHold && c.rand.IntN(2) == 0 {
-		longer = middleHold
+func (c *client) extend(reserveCall checker.Call, id string, ttl time.Duration) (time.Duration, error) {
+	longer := longTTL
+	if ttl == shortTTL && c.rand.IntN(2) == 0 {
+		longer = mediumTTL
 	}
-	made.Kind, made.ID, made.TTL = checker.Extend, id, longer
+	reserveCall.Kind, reserveCall.ID, reserveCall.TTL = checker.Extend, id, longer
 	body := map[string]any{"ttl_seconds": int(longer.Seconds())}
-	got, err := c.insist(request{Call: made, path: "/v1/reservations/" + id + "/extend", body: body})
+	got, err := c.sendWithRetries(request{Call: reserveCall, path: "/v1/reservations/" + id + "/extend", body: body})
 	switch {
 	case err != nil:
 		return ttl, err
-	case got.Outcome == checker.Expired && ttl == shortHold:
+	case got.Outcome == checker.Expired && ttl == shortTTL:
 		return ttl, nil // it had expired before
 	case got.Outcome != checker.Held:
 		return ttl, fmt.Errorf("extend %s: %s %s", id, got.Outcome, got.Code)
 	}
-	if ttl == shortHold { // it is read again around its original expiry
-		<-time.After(time.Duration(c.rand.Int64N(int64(2 * shortHold))))
+	if ttl == shortTTL { // it is read again around its original expiry
+		<-time.After(time.Duration(c.rand.Int64N(int64(2 * shortTTL))))
 	}
 	return longer, nil
 }
 
 // changeCart wants more or fewer units in a reservation, and returns how many it has then.
-func (c *client) changeCart(made checker.Call, id string) (int, error) {
-	has, wants := made.Units, 1+c.rand.IntN(4)
-	if wants == has {
-		return has, nil
+func (c *client) changeCart(reserveCall checker.Call, id string) (int, error) {
+	oldUnits, newUnits := reserveCall.Units, 1+c.rand.IntN(4)
+	if newUnits == oldUnits {
+		return oldUnits, nil
 	}
-	made.Kind, made.ID, made.Op, made.Units = checker.Change, id, made.Key+"-change", wants-has
-	body := map[string]any{"lines": []map[string]any{{"sku": made.SKU, "quantity": wants}}}
-	got, err := c.insist(request{Call: made, path: "/v1/reservations/" + id + "/change", body: body})
+	reserveCall.Kind, reserveCall.ID, reserveCall.Op, reserveCall.Units = checker.Change, id, reserveCall.Key+"-change", newUnits-oldUnits
+	body := map[string]any{"lines": []map[string]any{{"sku": reserveCall.SKU, "quantity": newUnits}}}
+	got, err := c.sendWithRetries(request{Call: reserveCall, path: "/v1/reservations/" + id + "/change", body: body})
 	switch got.Outcome {
 	case checker.Held:
-		has = wants
+		oldUnits = newUnits
 	case checker.Short, checker.Expired:
 	default:
 		err = errors.Join(err, fmt.Errorf("change %s: %s %s", id, got.Outcome, got.Code))
 	}
-	return has, err
+	return oldUnits, err
 }
 
-// takeBack returns sold units, sometimes in parts. If units are scarce, nearly all of them
+// returnUnits returns sold units, sometimes in parts. If units are scarce, nearly all of them
 // are returned.
-func (c *client) takeBack(made checker.Call, id string) error {
-	if n := c.rand.IntN(12); n == 0 || !c.run.scarce && n < 6 {
+func (c *client) returnUnits(reserveCall checker.Call, id string) error {
+	if n := c.rand.IntN(12); n == 0 || !c.sim.scarce && n < 6 {
 		return nil
 	}
-	for left, part := made.Units, 1; left > 0; part++ {
-		q := request{Call: made, path: "/v1/reservations/" + id + "/return"}
-		q.Kind, q.ID, q.Op, q.Units = checker.Return, id, fmt.Sprintf("%s-return-%d", made.Key, part), 1+c.rand.IntN(left)
-		if q.Units < left || c.rand.IntN(2) == 0 { // without lines everything left is returned
-			q.body = map[string]any{"lines": []map[string]any{{"sku": made.SKU, "quantity": q.Units}}}
+	for left, part := reserveCall.Units, 1; left > 0; part++ {
+		req := request{Call: reserveCall, path: "/v1/reservations/" + id + "/return"}
+		req.Kind, req.ID, req.Op, req.Units = checker.Return, id, fmt.Sprintf("%s-return-%d", reserveCall.Key, part), 1+c.rand.IntN(left)
+		if req.Units < left || c.rand.IntN(2) == 0 { // without lines everything left is returned
+			req.body = map[string]any{"lines": []map[string]any{{"sku": reserveCall.SKU, "quantity": req.Units}}}
 		}
-		got, err := c.insist(q)
+		got, err := c.sendWithRetries(req)
 		if err == nil && got.Outcome != checker.Sold && got.Outcome != checker.Returned {
-			err = fmt.Errorf("return %d of %s: %s %s", q.Units, id, got.Outcome, got.Code)
+			err = fmt.Errorf("return %d of %s: %s %s", req.Units, id, got.Outcome, got.Code)
 		}
 		if err != nil {
 			return err
 		}
-		left -= q.Units
-		if !c.run.scarce && c.rand.IntN(3) == 0 {
+		left -= req.Units
+		if !c.sim.scarce && c.rand.IntN(3) == 0 {
 			return nil // the rest stays sold
 		}
 	}
 	return nil
 }
 
-// keep changes the stock until the run is over: it adds units, and removes them again if
+// runStockChanges changes the stock until the run is over: it adds units, and removes them again if
 // they are not held, or moves them to another SKU.
-func (c *client) keep() {
+func (c *client) runStockChanges() {
 	surplus, found := map[string]int{}, map[string]int{}
-	for n := 0; !c.run.over.Load() && !c.run.t.Failed(); n++ {
-		<-time.After(time.Duration(c.rand.Int64N(int64(20 * c.run.pace))))
-		sku := c.run.skus[c.rand.IntN(len(c.run.skus))]
-		q := request{ops: true, Call: checker.Call{Kind: checker.Restock, Key: fmt.Sprintf("stock-%d", n), SKU: sku, Units: 1 + c.rand.IntN(2)}}
-		q.body = map[string]any{"quantity": q.Units}
+	for n := 0; !c.sim.stopping.Load() && !c.sim.t.Failed(); n++ {
+		<-time.After(time.Duration(c.rand.Int64N(int64(20 * c.sim.maxOrderPause))))
+		sku := c.sim.skus[c.rand.IntN(len(c.sim.skus))]
+		req := request{admin: true, Call: checker.Call{Kind: checker.Restock, Key: fmt.Sprintf("stock-%d", n), SKU: sku, Units: 1 + c.rand.IntN(2)}}
+		req.body = map[string]any{"quantity": req.Units}
 		switch {
 		case surplus[sku] > 0:
-			q.Kind, q.Units = checker.Adjust, -surplus[sku]
-			q.body = map[string]any{"delta": q.Units, "reason": "count"}
-			if to := c.run.skus[c.rand.IntN(len(c.run.skus))]; to != sku {
-				q.body, q.path = map[string]any{"to_sku": to, "quantity": -q.Units}, "/v1/skus/"+sku+"/move"
-				q.gains = &checker.Call{Kind: checker.Restock, Key: q.Key + "-to", SKU: to, Units: -q.Units}
+			req.Kind, req.Units = checker.Adjust, -surplus[sku]
+			req.body = map[string]any{"delta": req.Units, "reason": "count"}
+			if to := c.sim.skus[c.rand.IntN(len(c.sim.skus))]; to != sku {
+				req.body, req.path = map[string]any{"to_sku": to, "quantity": -req.Units}, "/v1/skus/"+sku+"/move"
+				req.moveTargetCall = &checker.Call{Kind: checker.Restock, Key: req.Key + "-to", SKU: to, Units: -req.Units}
 			}
 		case c.rand.IntN(2) == 0: // it matters how many more were counted than booked, in all counts
-			q.Kind = checker.Count
-			found[sku] += q.Units
-			q.body = map[string]any{"booked": 1, "counted": 1 + found[sku]}
+			req.Kind = checker.Count
+			found[sku] += req.Units
+			req.body = map[string]any{"booked": 1, "counted": 1 + found[sku]}
 		}
-		if q.path == "" {
-			q.path = "/v1/skus/" + sku + "/" + string(q.Kind)
+		if req.path == "" {
+			req.path = "/v1/skus/" + sku + "/" + string(req.Kind)
 		}
-		got, err := c.insist(q)
+		got, err := c.sendWithRetries(req)
 		switch {
 		case err != nil:
-			c.run.t.Errorf("%s of %s: %v", q.Kind, sku, err)
+			c.sim.t.Errorf("%s of %s: %v", req.Kind, sku, err)
 		case got.Outcome == checker.Done:
-			surplus[sku] += q.Units
-			if q.gains != nil {
-				surplus[q.gains.SKU] += q.gains.Units
+			surplus[sku] += req.Units
+			if req.moveTargetCall != nil {
+				surplus[req.moveTargetCall.SKU] += req.moveTargetCall.Units
 			}
 		case got.Code != "below-reserved":
-			c.run.t.Errorf("%s of %s: %s %s", q.Kind, sku, got.Outcome, got.Code)
+			c.sim.t.Errorf("%s of %s: %s %s", req.Kind, sku, got.Outcome, got.Code)
 		}
 	}
 }
 
 // newClient returns a client with its own random numbers.
-func (r *run) newClient(number int) *client {
-	return &client{run: r, number: number, rand: rand.New(rand.NewPCG(r.seed, uint64(number)+10))}
+func (sim *simulation) newClient(number int) *client {
+	return &client{sim: sim, number: number, rand: rand.New(rand.NewPCG(sim.seed, uint64(number)+10))}
 }

@@ -13,55 +13,55 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// TestNodesComeAndGo sells while a cluster grows from three nodes to five and shrinks to three others,
+// TestMembershipChanges sells while a cluster grows from three nodes to five and shrinks to three others,
 // with something going wrong in the middle of each change. Then a node loses its disk and is replaced,
 // once for each step that this takes, and after that step the leader who made it is killed. In the end
 // all nodes are restarted, each after it was drained. Leaders are evenly spread after each change.
-func TestNodesComeAndGo(t *testing.T) {
-	long(t)
-	seed := number(t, seedEnv, rand.Uint64())
+func TestMembershipChanges(t *testing.T) {
+	skipIfShort(t)
+	seed := uintFromEnv(t, seedEnv, rand.Uint64())
 	t.Logf("again: %s=%d go test -count=1 -run '^TestNodesComeAndGo$' ./tests/clustersim", seedEnv, seed)
-	simulate(t, seed, func(r *run) {
+	simulate(t, seed, func(sim *simulation) {
 		for i := range 2 {
-			h := newHost(r.cluster, hosts+i)
-			h.leaves(true)
-			r.hosts = append(r.hosts, h)
+			h := newHost(sim.cluster, defaultHosts+i)
+			h.setNonMember(true)
+			sim.hosts = append(sim.hosts, h)
 		}
-	}, func(r *run, d *rand.Rand) {
-		for _, h := range r.hosts[hosts:] {
-			r.note("%s joins", h.name)
-			h.leaves(false)
-			r.disturbed(d, r.revive)
+	}, func(sim *simulation, rng *rand.Rand) {
+		for _, h := range sim.hosts[defaultHosts:] {
+			sim.logf("%s joins", h.name)
+			h.setNonMember(false)
+			sim.changeWithFault(rng, sim.restartStoppedNodes)
 		}
-		for _, h := range r.hosts[1:3] {
-			r.note("%s is removed", h.name)
-			h.leaves(true)
-			r.disturbed(d, func() { r.change(clusterconfig.Remove, h) })
+		for _, h := range sim.hosts[1:3] {
+			sim.logf("%s is removed", h.name)
+			h.setNonMember(true)
+			sim.changeWithFault(rng, func() { sim.changeMember(clusterconfig.Remove, h) })
 		}
 		for steps := 1; steps <= 3; steps++ { // it learns, it votes, the old one is out
-			r.replaced(steps)
+			sim.replaceNodeAndKillLeader(steps)
 		}
-		r.restarted()
+		sim.rollingRestart()
 	})
 }
 
-// replaced takes the disk of a node and has it replaced. The leader of shard 0 is killed when it has
+// replaceNodeAndKillLeader takes the disk of a node and has it replaced. The leader of shard 0 is killed when it has
 // changed its group a number of times.
-func (r *run) replaced(changes int) {
-	leader := r.leads(0)
-	members := r.members()
+func (sim *simulation) replaceNodeAndKillLeader(changes int) {
+	leader := sim.waitForLeader(0)
+	members := sim.members()
 	h := members[(slices.Index(members, leader)+1)%len(members)]
-	r.note("%s loses its disk", h.name)
+	sim.logf("%s loses its disk", h.name)
 	if err := h.kill(); err != nil {
-		r.t.Error(err)
+		sim.t.Error(err)
 	}
-	h.lives, h.disk = h.lives+1, r.newDisk()
-	r.change(clusterconfig.Replace, h)
-	r.revive()
+	h.dirGeneration, h.disk = h.dirGeneration+1, sim.newDisk()
+	sim.changeMember(clusterconfig.Replace, h)
+	sim.restartStoppedNodes()
 	type group struct{ servers, voters int }
-	seen := group{hosts, hosts}
-	r.eventually("the group of shard 0 changes", startLimit, func() error {
-		leader = r.leads(0)
+	seen := group{defaultHosts, defaultHosts}
+	sim.eventually("the group of shard 0 changes", startTimeout, func() error {
+		leader = sim.waitForLeader(0)
 		s, err := leader.status()
 		if err != nil {
 			return err
@@ -75,56 +75,56 @@ func (r *run) replaced(changes int) {
 		}
 		return nil
 	})
-	r.note("%s, which leads a group of %+v, is killed", leader.name, seen)
+	sim.logf("%s, which leads a group of %+v, is killed", leader.name, seen)
 	if err := leader.kill(); err != nil {
-		r.t.Error(err)
+		sim.t.Error(err)
 	}
-	r.revive()
-	r.placed()
-	r.progress()
+	sim.restartStoppedNodes()
+	sim.waitForPlacement()
+	sim.waitForProgress()
 }
 
-// restarted stops and starts all nodes, one after the other.
-func (r *run) restarted() {
-	for _, h := range r.members() {
-		r.note("%s is drained and restarted", h.name)
-		r.change(clusterconfig.Drain, h)
-		r.eventually(h.name+" leads nothing", startLimit, func() error {
-			if led := r.led()[h.name]; led > 0 {
+// rollingRestart stops and starts all nodes, one after the other.
+func (sim *simulation) rollingRestart() {
+	for _, h := range sim.members() {
+		sim.logf("%s is drained and restarted", h.name)
+		sim.changeMember(clusterconfig.Drain, h)
+		sim.eventually(h.name+" leads nothing", startTimeout, func() error {
+			if led := sim.leaderCounts()[h.name]; led > 0 {
 				return fmt.Errorf("it leads %d shards", led)
 			}
 			return nil
 		})
-		h.stop(r.t)
-		r.revive()
-		r.change(clusterconfig.Undrain, h)
-		r.placed()
+		h.stop(sim.t)
+		sim.restartStoppedNodes()
+		sim.changeMember(clusterconfig.Undrain, h)
+		sim.waitForPlacement()
 	}
 }
 
-// led counts the shards that each node leads.
-func (r *run) led() map[string]int {
+// leaderCounts counts the shards that each node leads.
+func (sim *simulation) leaderCounts() map[string]int {
 	led := make(map[string]int)
-	for shard := range shards {
-		led[r.leads(shard).name]++
+	for shard := range defaultShards {
+		led[sim.waitForLeader(shard).name]++
 	}
 	return led
 }
 
-// change changes what the cluster wants of a host.
-func (r *run) change(op clusterconfig.Op, about *host) {
-	r.decide(clusterconfig.Change{Op: op, Node: shardrpc.NodeID(about.name)})
+// changeMember changes what the cluster wants of a host.
+func (sim *simulation) changeMember(op clusterconfig.Op, target *host) {
+	sim.commitConfigChange(clusterconfig.Change{Op: op, Node: shardrpc.NodeID(target.name)})
 }
 
-// decide has the cluster changed through any node but the one that it is about, whatever goes wrong meanwhile.
-func (r *run) decide(by clusterconfig.Change) {
-	r.eventually(fmt.Sprintf("%s %s is decided", by.Op, by.Node), 5*time.Minute, func() error {
+// commitConfigChange has the cluster changed through any node but the one that it is about, whatever goes wrong meanwhile.
+func (sim *simulation) commitConfigChange(change clusterconfig.Change) {
+	sim.eventually(fmt.Sprintf("%s %s is decided", change.Op, change.Node), 5*time.Minute, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
 		err := errors.New("no node runs")
-		for _, h := range r.members() {
-			if n := h.running(); n != nil && h.name != string(by.Node) {
-				if _, err = n.Change(ctx, by); err == nil {
+		for _, h := range sim.members() {
+			if n := h.runningNode(); n != nil && h.name != string(change.Node) {
+				if _, err = n.Change(ctx, change); err == nil {
 					return nil
 				}
 			}
@@ -133,45 +133,45 @@ func (r *run) decide(by clusterconfig.Change) {
 	})
 }
 
-// disturbed makes a change of the cluster, has something go wrong meanwhile, and waits until all is where
+// changeWithFault makes a change of the cluster, has something go wrong meanwhile, and waits until all is where
 // it shall be.
-func (r *run) disturbed(d *rand.Rand, change func()) {
+func (sim *simulation) changeWithFault(rng *rand.Rand, change func()) {
 	change()
-	<-time.After(time.Duration(d.Int64N(int64(4 * time.Second))))
-	leader := r.leads(0)
-	mend := nothing
-	switch d.IntN(4) {
+	<-time.After(time.Duration(rng.Int64N(int64(4 * time.Second))))
+	leader := sim.waitForLeader(0)
+	heal := noHeal
+	switch rng.IntN(4) {
 	case 0:
-		r.note("%s, which leads, is killed", leader.name)
+		sim.logf("%s, which leads, is killed", leader.name)
 		if err := leader.kill(); err != nil {
-			r.t.Error(err)
+			sim.t.Error(err)
 		}
 	case 1:
-		r.note("%s, which leads, is cut off", leader.name)
-		r.net.Isolate(leader.name, true)
-		mend = func() error { r.net.Isolate(leader.name, false); return nil }
+		sim.logf("%s, which leads, is cut off", leader.name)
+		sim.net.Isolate(leader.name, true)
+		heal = func() error { sim.net.Isolate(leader.name, false); return nil }
 	case 2:
-		r.note("%s, which leads, is stopped", leader.name)
-		leader.stop(r.t)
+		sim.logf("%s, which leads, is stopped", leader.name)
+		leader.stop(sim.t)
 	case 3:
-		mend, _ = breakStreams(r, d)
+		heal, _ = breakConnections(sim, rng)
 	}
-	<-time.After(time.Duration(d.Int64N(int64(4 * time.Second))))
-	if err := mend(); err != nil {
-		r.t.Error(err)
+	<-time.After(time.Duration(rng.Int64N(int64(4 * time.Second))))
+	if err := heal(); err != nil {
+		sim.t.Error(err)
 	}
-	r.revive()
-	r.placed()
-	r.progress()
+	sim.restartStoppedNodes()
+	sim.waitForPlacement()
+	sim.waitForProgress()
 }
 
-// placed waits until each shard has its voters where the cluster wants them, nothing is left of who was
+// waitForPlacement waits until each shard has its voters where the cluster wants them, nothing is left of who was
 // removed, and no node leads two shards more than another.
-func (r *run) placed() {
-	r.eventually("all replicas are where they shall be", 2*time.Minute, func() error {
-		members := r.members()
+func (sim *simulation) waitForPlacement() {
+	sim.eventually("all replicas are where they shall be", 2*time.Minute, func() error {
+		members := sim.members()
 		for _, h := range members {
-			n := h.running()
+			n := h.runningNode()
 			if n == nil {
 				return fmt.Errorf("%s does not run", h.name)
 			}
@@ -195,9 +195,9 @@ func (r *run) placed() {
 				}
 			}
 		}
-		led := r.led()
+		led := sim.leaderCounts()
 		for _, h := range members {
-			if led[h.name] < shards/len(members) {
+			if led[h.name] < defaultShards/len(members) {
 				return fmt.Errorf("nodes lead %v", led)
 			}
 		}

@@ -24,12 +24,12 @@ type catalogueShop struct {
 // withCatalogue runs a test in virtual time, on a cluster in which each of the SKUs has the same stock.
 func withCatalogue(t *testing.T, shards, skus, onHand int, test func(*catalogueShop), configure ...func(*cluster)) {
 	inVirtualTime(t, func(t *testing.T) {
-		shop := &catalogueShop{cluster: newCluster(t, 1, hosts, shards)}
+		shop := &catalogueShop{cluster: newCluster(t, 1, defaultHosts, shards)}
 		shop.roundTrip.Store(int64(time.Millisecond))
 		oneWay := func() time.Duration { return time.Duration(shop.roundTrip.Load()) / 2 }
 		shop.net = memnet.NewOver(memnet.NewWires(oneWay, nil))
-		shop.base.Metrics = &shop.collectors
-		shop.slow(usualDelay, 2*time.Millisecond)
+		shop.baseConfig.Metrics = &shop.collectors
+		shop.setMaxDelays(defaultMaxNetworkDelay, 2*time.Millisecond)
 		for _, change := range configure {
 			change(shop.cluster)
 		}
@@ -107,8 +107,8 @@ func (l *collectorList) Register(collector prometheus.Collector) error {
 
 func (l *collectorList) Unregister(prometheus.Collector) bool { return false }
 
-// counter returns the sum of a counter without labels over all nodes.
-func (s *catalogueShop) counter(name string) (sum float64) {
+// counterSum returns the sum of a counter without labels over all nodes.
+func (s *catalogueShop) counterSum(name string) (sum float64) {
 	s.collectors.mu.Lock()
 	defer s.collectors.mu.Unlock()
 	for _, collector := range s.collectors.all {
@@ -134,12 +134,12 @@ func TestRejectionsOfManySKUsShareReads(t *testing.T) {
 	for _, shards := range []int{1, 3} {
 		t.Run(fmt.Sprint(shards, " shards"), func(t *testing.T) {
 			withCatalogue(t, shards, skus, 0, func(shop *catalogueShop) {
-				before := shop.counter(reads)
+				before := shop.counterSum(reads)
 				statuses := countStatuses(carts, 128, func(i int) int {
-					return shop.reserve(shop.hosts[i%hosts], 3*i, 3*i+1, 3*i+2)
+					return shop.reserve(shop.hosts[i%defaultHosts], 3*i, 3*i+1, 3*i+2)
 				})
 				shop.expectAll("sold-out carts", statuses, http.StatusConflict)
-				perRejection := (shop.counter(reads) - before) / carts
+				perRejection := (shop.counterSum(reads) - before) / carts
 				shop.t.Logf("%.2f reads per rejection", perRejection)
 				if perRejection == 0 || perRejection > 0.5 {
 					shop.t.Errorf("expected up to 0.5 reads of all shards per rejection, got %.2f", perRejection)
@@ -156,7 +156,7 @@ func TestSingleRejectionsOnASlowNetwork(t *testing.T) {
 		for _, millis := range []int{70, 100, 150, 200} {
 			roundTrip := time.Duration(millis) * time.Millisecond
 			shop.roundTrip.Store(int64(roundTrip))
-			statuses := countStatuses(12, 1, func(i int) int { return shop.reserve(shop.hosts[i%hosts], i%2) })
+			statuses := countStatuses(12, 1, func(i int) int { return shop.reserve(shop.hosts[i%defaultHosts], i%2) })
 			shop.expectAll(fmt.Sprint("round trip of ", roundTrip), statuses, http.StatusConflict)
 		}
 	})
@@ -167,10 +167,10 @@ func TestRejectionsResumeAfterFailover(t *testing.T) {
 	const skus = 200
 	withCatalogue(t, 3, skus, 0, func(shop *catalogueShop) {
 		send := func(i int) int { return shop.reserve(shop.hosts[0], i) }
-		time.AfterFunc(10*time.Millisecond, func() { shop.hosts[2].pause(true) })
+		time.AfterFunc(10*time.Millisecond, func() { shop.hosts[2].setPaused(true) })
 		countStatuses(skus, 64, send)
 		<-time.After(2 * time.Second)
 		shop.expectAll("after the failover", countStatuses(skus, 64, send), http.StatusConflict)
-		shop.hosts[2].pause(false)
+		shop.hosts[2].setPaused(false)
 	})
 }

@@ -19,32 +19,32 @@ import (
 )
 
 const (
-	shards      = 3
-	clients     = 6
-	scarceStock = 6  // of each SKU: they run short now and then from the beginning to the end
-	ampleStock  = 80 // sold in the course of a run
-	ampleEvery  = 4  // every fourth cluster has that much
+	defaultShards = 3
+	clientCount   = 6
+	scarceStock   = 6  // of each SKU: they run short now and then from the beginning to the end
+	ampleStock    = 80 // sold in the course of a run
+	ampleEvery    = 4  // every fourth cluster has that much
 
-	longHold  = 24 * time.Hour
-	shortHold = 3 * time.Second
-	forLong   = "c" // the SKU that has no short holds
-	pairOfA   = "p" // consists of two units of a: who asks for two of these asks for one of that
-	forAll    = "d" // the one that is sold without keys
+	longTTL       = 24 * time.Hour
+	shortTTL      = 3 * time.Second
+	longTTLSKU    = "c" // the SKU that has no short holds
+	pairBundleSKU = "p" // consists of two units of a: who asks for two of these asks for one of that
+	keylessSKU    = "d" // the one that is sold without keys
 
-	// limit bounds a run in virtual time: a cluster that hangs fails the test
+	// maxVirtualTime bounds a run in virtual time: a cluster that hangs fails the test
 	// instead of spinning through years.
-	limit = 2 * time.Hour
+	maxVirtualTime = 2 * time.Hour
 	// heapLimit bounds it in memory, some twenty times of what is usual.
 	heapLimit = 4 << 30
 
-	// recovery is how soon after the last fault has gone something succeeds again,
-	// and startLimit how soon a node that was opened votes again.
-	recovery   = 10 * time.Second
-	startLimit = time.Minute
-	lateStart  = time.Minute // by which log time may be late after a start of all hosts
+	// recoveryTimeout is how soon after the last fault has gone something succeeds again,
+	// and startTimeout how soon a node that was opened votes again.
+	recoveryTimeout = 10 * time.Second
+	startTimeout    = time.Minute
+	maxLogTimeLag   = time.Minute // by which log time may be late after a start of all hosts
 
-	staleness  = 50 * time.Millisecond // of what a refusal is founded on
-	orderLimit = 5 * time.Second       // for the order of the calls of one SKU
+	maxRejectionStaleness = 50 * time.Millisecond // of what a refusal is founded on
+	linearizationTimeout  = 5 * time.Second       // for the order of the calls of one SKU
 
 	seedsEnv  = "CLUSTERSIM_SEEDS"
 	seedEnv   = "CLUSTERSIM_SEED"
@@ -53,56 +53,56 @@ const (
 )
 
 const (
-	usualSeeds  = 1
-	usualFaults = 20
+	defaultSeeds  = 1
+	defaultFaults = 20
 )
 
-// TestCluster sells through clusters in virtual time while one to three faults at a
+// TestRandomFaults sells through clusters in virtual time while one to three faults at a
 // time happen to them.
-func TestCluster(t *testing.T) {
-	usual := uint64(usualFaults)
+func TestRandomFaults(t *testing.T) {
+	fallback := uint64(defaultFaults)
 	if testing.Short() {
-		usual = 8
+		fallback = 8
 	}
-	seeds, asked := number(t, seedsEnv, usualSeeds), number(t, faultsEnv, usual)
-	first, n := rand.Uint64(), seeds
+	seeds, faultsPerRun := uintFromEnv(t, seedsEnv, defaultSeeds), uintFromEnv(t, faultsEnv, fallback)
+	first, runs := rand.Uint64(), seeds
 	if fixed := os.Getenv(seedEnv); fixed != "" {
-		first, n = number(t, seedEnv, 0), 1
+		first, runs = uintFromEnv(t, seedEnv, 0), 1
 	}
-	total, late, struck, did := time.Duration(0), map[checker.Outcome]int{}, map[string]int{}, map[checker.Kind]int{}
-	for seed := first; seed < first+n; seed++ {
+	virtualTime, lateOutcomes, faultCounts, completedByKind := time.Duration(0), map[checker.Outcome]int{}, map[string]int{}, map[checker.Kind]int{}
+	for seed := first; seed < first+runs; seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-			t.Logf("again: %s=%d %s=%d go test -count=1 -run '^TestCluster$' ./tests/clustersim", seedEnv, seed, faultsEnv, asked)
-			r := simulate(t, seed, func(r *run) { r.faults = int(asked) }, (*run).trouble)
-			total += r.lasted
-			for fault, n := range r.counts {
-				struck[fault] += n
+			t.Logf("again: %s=%d %s=%d go test -count=1 -run '^TestCluster$' ./tests/clustersim", seedEnv, seed, faultsEnv, faultsPerRun)
+			sim := simulate(t, seed, func(sim *simulation) { sim.faultCount = int(faultsPerRun) }, (*simulation).injectFaults)
+			virtualTime += sim.duration
+			for fault, runs := range sim.faultCounts {
+				faultCounts[fault] += runs
 			}
-			for outcome, n := range r.late() {
-				late[outcome] += n
+			for outcome, runs := range sim.lastThirdOutcomes() {
+				lateOutcomes[outcome] += runs
 			}
-			for kind, n := range r.report.Done {
-				did[kind] += n
+			for kind, runs := range sim.report.Done {
+				completedByKind[kind] += runs
 			}
 		})
 		if t.Failed() {
 			break
 		}
 	}
-	t.Logf("%d runs, %v of virtual time; in their last thirds %v", n, total.Round(time.Second), late)
+	t.Logf("%d runs, %v of virtual time; in their last thirds %v", runs, virtualTime.Round(time.Second), lateOutcomes)
 	// A stock that is gone tests nothing. One run alone may have sold it.
-	if n > 1 && !t.Failed() && (late[checker.Held] == 0 || late[checker.Short] == 0 || late[checker.Canceled] == 0) {
+	if runs > 1 && !t.Failed() && (lateOutcomes[checker.Held] == 0 || lateOutcomes[checker.Short] == 0 || lateOutcomes[checker.Canceled] == 0) {
 		t.Error("there was nothing to compete for until the end")
 	}
-	if enough := 20 * uint64(len(faults)); !t.Failed() && n*asked >= enough {
+	if enough := 20 * uint64(len(allFaults)); !t.Failed() && runs*faultsPerRun >= enough {
 		for _, kind := range []checker.Kind{checker.Extend, checker.Change, checker.Ship, checker.Return, checker.Restock, checker.Adjust, checker.Count} {
-			if did[kind] == 0 {
-				t.Errorf("among %v there is none of this kind: %s", did, kind)
+			if completedByKind[kind] == 0 {
+				t.Errorf("among %v there is none of this kind: %s", completedByKind, kind)
 			}
 		}
-		for _, f := range faults {
-			if struck[f.name] == 0 {
-				t.Errorf("of %d faults none was: %s", n*asked, f.name)
+		for _, f := range allFaults {
+			if faultCounts[f.name] == 0 {
+				t.Errorf("of %d faults none was: %s", runs*faultsPerRun, f.name)
 			}
 		}
 	}
@@ -110,24 +110,24 @@ func TestCluster(t *testing.T) {
 
 // simulate sells through a cluster while trouble is made, and judges what clients were
 // told. Prepare may change what the cluster is made of.
-func simulate(t *testing.T, seed uint64, prepare func(*run), trouble func(*run, *rand.Rand)) *run {
-	var r *run
+func simulate(t *testing.T, seed uint64, prepare func(*simulation), injectFaults func(*simulation, *rand.Rand)) *simulation {
+	var sim *simulation
 	inVirtualTime(t, func(t *testing.T) {
-		r = newRun(t, seed)
-		prepare(r)
-		r.all(func(d *rand.Rand) { trouble(r, d) })
-		r.lasted = time.Since(r.began)
+		sim = newRun(t, seed)
+		prepare(sim)
+		sim.run(func(rng *rand.Rand) { injectFaults(sim, rng) })
+		sim.duration = time.Since(sim.startedAt)
 	})
 	if !t.Failed() {
-		r.judge(t) // out of virtual time: its patience is real
+		sim.checkHistory(t) // out of virtual time: its patience is real
 	}
-	return r
+	return sim
 }
 
-func number(t *testing.T, env string, usual uint64) uint64 {
+func uintFromEnv(t *testing.T, env string, fallback uint64) uint64 {
 	text := os.Getenv(env)
 	if text == "" {
-		return usual
+		return fallback
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
@@ -136,201 +136,203 @@ func number(t *testing.T, env string, usual uint64) uint64 {
 	return n
 }
 
-// run is one cluster with its clients and faults. Faults are made by one goroutine,
+// simulation is one cluster with its clients and faults. Faults are made by one goroutine,
 // each client is another.
-type run struct {
+type simulation struct {
 	*cluster
-	seed    uint64
-	faults  int
-	scarce  bool
-	stock   int // of each SKU
-	skus    []string
-	pace    time.Duration
-	buyers  bool         // clients say who they are
-	selling atomic.Int32 // shards
-	end     time.Time
-	over    atomic.Bool
-	busy    sync.WaitGroup // clients, until they have got their last answers
+	seed           uint64
+	faultCount     int
+	scarce         bool
+	initialStock   int // of each SKU
+	skus           []string
+	maxOrderPause  time.Duration
+	sendsBuyerIDs  bool         // clients say who they are
+	activeShards   atomic.Int32 // shards
+	deadline       time.Time
+	stopping       atomic.Bool
+	clientsRunning sync.WaitGroup // clients, until they have got their last answers
 
-	recorder *checker.Recorder
-	done     atomic.Int64 // calls that were answered
-	ids      ids
-	final    checker.Final
-	report   checker.Report
+	recorder       *checker.Recorder
+	completedCalls atomic.Int64 // calls that were answered
+	reservations   reservationLog
+	finalState     checker.Final
+	report         checker.Report
 
-	counts map[string]int // of the goroutine that makes faults
-	worst  time.Duration  // the longest recovery
-	began  time.Time
-	lasted time.Duration
-	script []string // what happened, to be shown when the run fails
-	watch  watch
-	states states
+	faultCounts     map[string]int // of the goroutine that makes faults
+	longestRecovery time.Duration  // the longest recovery
+	startedAt       time.Time
+	duration        time.Duration
+	timeline        []string // what happened, to be shown when the run fails
+	stockLog        stockLog
+	stateHashes     stateHashLog
 }
 
-func newRun(t *testing.T, seed uint64) *run {
+func newRun(t *testing.T, seed uint64) *simulation {
 	stock, scarce := scarceStock, seed%ampleEvery != 0
 	if !scarce {
 		stock = ampleStock
 	}
-	r := &run{
-		cluster: newCluster(t, seed, hosts, shards), seed: seed, scarce: scarce, stock: stock, skus: []string{"a", "b", forLong, forAll},
-		pace: 150 * time.Millisecond, began: time.Now(), end: time.Now().Add(limit), counts: map[string]int{},
-		recorder: checker.NewRecorder(), final: checker.Final{Status: map[string]checker.Outcome{}, Has: map[string]int{}, Taken: map[string]int{}, OnHand: map[string]int{}},
-		states: states{seen: map[stateAt]state{}},
+	sim := &simulation{
+		cluster: newCluster(t, seed, defaultHosts, defaultShards), seed: seed, scarce: scarce, initialStock: stock, skus: []string{"a", "b", longTTLSKU, keylessSKU},
+		maxOrderPause: 150 * time.Millisecond, startedAt: time.Now(), deadline: time.Now().Add(maxVirtualTime), faultCounts: map[string]int{},
+		recorder: checker.NewRecorder(), finalState: checker.Final{Status: map[string]checker.Outcome{}, Has: map[string]int{}, Taken: map[string]int{}, OnHand: map[string]int{}},
+		stateHashes: stateHashLog{seen: map[replicaPosition]observedHash{}},
 	}
-	r.selling.Store(shards)
-	return r
+	sim.activeShards.Store(defaultShards)
+	return sim
 }
 
-// note adds a line to the script.
-func (r *run) note(format string, args ...any) {
-	r.script = append(r.script, fmt.Sprintf("%9.3f s  ", time.Since(r.began).Seconds())+fmt.Sprintf(format, args...))
+// logf adds a line to the script.
+func (sim *simulation) logf(format string, args ...any) {
+	sim.timeline = append(sim.timeline, fmt.Sprintf("%9.3f s  ", time.Since(sim.startedAt).Seconds())+fmt.Sprintf(format, args...))
 }
 
-// all sells while trouble is made, and looks at what is left.
-func (r *run) all(trouble func(d *rand.Rand)) {
-	defer r.close()
+// run sells while trouble is made, and looks at what is left.
+func (sim *simulation) run(injectFaults func(rng *rand.Rand)) {
+	defer sim.close()
 	defer func() {
-		if r.t.Failed() {
-			now := time.Since(r.began)
-			r.t.Logf("what the leaders had:\n%s", r.watch.between(now-4*time.Second, now))
-			r.t.Logf("what happened:\n%s", strings.Join(r.script, "\n"))
+		if sim.t.Failed() {
+			now := time.Since(sim.startedAt)
+			sim.t.Logf("what the leaders had:\n%s", sim.stockLog.between(now-4*time.Second, now))
+			sim.t.Logf("what happened:\n%s", strings.Join(sim.timeline, "\n"))
 		}
 	}()
-	if err := r.openAll(); err != nil {
-		r.t.Fatal(err)
+	if err := sim.openAll(); err != nil {
+		sim.t.Fatal(err)
 	}
-	r.create()
-	for i := range clients {
-		r.busy.Go(r.newClient(i).sell)
+	sim.createSKUs()
+	for i := range clientCount {
+		sim.clientsRunning.Go(sim.newClient(i).runOrders)
 	}
-	r.busy.Go(r.newClient(clients).keep)
-	r.busy.Go(func() { r.watch.run(r) })
-	trouble(rand.New(rand.NewPCG(r.seed, 1)))
-	r.over.Store(true)
-	r.busy.Wait()
-	r.t.Logf("%d sectors lost, longest recovery %v; %v", r.lost.Load(), r.worst, r.counts)
-	if !r.t.Failed() {
-		r.reboot()
-		r.look()
+	sim.clientsRunning.Go(sim.newClient(clientCount).runStockChanges)
+	sim.clientsRunning.Go(func() { sim.stockLog.sampleUntilStopped(sim) })
+	injectFaults(rand.New(rand.NewPCG(sim.seed, 1)))
+	sim.stopping.Store(true)
+	sim.clientsRunning.Wait()
+	sim.t.Logf("%d sectors lost, longest recovery %v; %v", sim.lostSectors.Load(), sim.longestRecovery, sim.faultCounts)
+	if !sim.t.Failed() {
+		sim.powerCycleAll()
+		sim.readFinalState()
 	}
 }
 
-// create makes the SKUs, and tells that what they have sold is shipped: without that they can't be counted. Half of b is
+// createSKUs makes the SKUs, and tells that what they have sold is shipped: without that they can't be counted. Half of b is
 // still to come, which must make no difference.
-func (r *run) create() {
+func (sim *simulation) createSKUs() {
 	put := func(sku string, body map[string]any) {
-		r.eventually("the SKU is created", startLimit, func() error {
-			a, err := r.hosts[0].call(true, http.MethodPut, "/v1/skus/"+sku, "", body)
-			if err == nil && a.status != http.StatusCreated && a.status != http.StatusOK {
-				err = fmt.Errorf("%d %s", a.status, a.body)
+		sim.eventually("the SKU is created", startTimeout, func() error {
+			resp, err := sim.hosts[0].call(true, http.MethodPut, "/v1/skus/"+sku, "", body)
+			if err == nil && resp.status != http.StatusCreated && resp.status != http.StatusOK {
+				err = fmt.Errorf("%d %s", resp.status, resp.body)
 			}
 			return err
 		})
 	}
-	defer put(pairOfA, map[string]any{"components": []map[string]any{{"sku": "a", "quantity": 2}}})
-	for _, sku := range r.skus {
-		body := map[string]any{"on_hand": r.stock, "default_ttl_seconds": 86_400, "max_ttl_seconds": 86_400, "late_confirm": "reject"}
-		body["on_hand"], body["backorder_limit"] = r.stock-r.ahead(sku), r.ahead(sku)
+	defer put(pairBundleSKU, map[string]any{"components": []map[string]any{{"sku": "a", "quantity": 2}}})
+	for _, sku := range sim.skus {
+		body := map[string]any{"on_hand": sim.initialStock, "default_ttl_seconds": 86_400, "max_ttl_seconds": 86_400, "late_confirm": "reject"}
+		body["on_hand"], body["backorder_limit"] = sim.initialStock-sim.backorderLimit(sku), sim.backorderLimit(sku)
 		put(sku, body)
-		r.eventually("the SKU is shipped", startLimit, func() error {
-			a, err := r.hosts[0].call(true, http.MethodPost, "/v1/skus/"+sku+"/ship", "", map[string]any{"sold_before": longAgo})
-			if err == nil && a.status != http.StatusOK {
-				err = fmt.Errorf("%d %s", a.status, a.body)
+		sim.eventually("the SKU is shipped", startTimeout, func() error {
+			resp, err := sim.hosts[0].call(true, http.MethodPost, "/v1/skus/"+sku+"/ship", "", map[string]any{"sold_before": longAgo})
+			if err == nil && resp.status != http.StatusOK {
+				err = fmt.Errorf("%d %s", resp.status, resp.body)
 			}
 			return err
 		})
 	}
 }
 
-// ahead is how many units of a SKU are sold before they are there.
-func (r *run) ahead(sku string) int {
+// backorderLimit is how many units of a SKU are sold before they are there.
+func (sim *simulation) backorderLimit(sku string) int {
 	if sku == "b" {
-		return r.stock / 2
+		return sim.initialStock / 2
 	}
 	return 0
 }
 
-// trouble makes faults, one to three at a time.
-func (r *run) trouble(d *rand.Rand) {
-	for i := 0; i < r.faults && !r.t.Failed(); {
-		var mends []func() error
-		for range 1 + d.IntN(3) {
-			f := faults[d.IntN(len(faults))]
-			if f.name == "a file is damaged" && len(mends) > 0 || f.name == clockIsSet && r.seed%2 == 0 {
+// injectFaults makes faults, one to three at a time.
+func (sim *simulation) injectFaults(rng *rand.Rand) {
+	for i := 0; i < sim.faultCount && !sim.t.Failed(); {
+		var heals []func() error
+		for range 1 + rng.IntN(3) {
+			f := allFaults[rng.IntN(len(allFaults))]
+			if f.name == "a file is damaged" && len(heals) > 0 || f.name == clockJumpFault && sim.seed%2 == 0 {
 				continue // the one needs a cluster that is whole, of the other half of the runs are without
 			}
-			mend, err := f.begin(r, d)
+			heal, err := f.inject(sim, rng)
 			if err != nil {
-				r.t.Errorf("%s: %v", f.name, err)
+				sim.t.Errorf("%s: %v", f.name, err)
 				return
 			}
-			r.counts[f.name]++
+			sim.faultCounts[f.name]++
 			i++
-			mends = append(mends, mend)
+			heals = append(heals, heal)
 			if f.name == "a file is damaged" {
 				break
 			}
-			<-time.After(time.Duration(d.Int64N(int64(time.Second))))
+			<-time.After(time.Duration(rng.Int64N(int64(time.Second))))
 		}
-		<-time.After(time.Duration(d.Int64N(int64(4 * time.Second))))
-		r.note("mended")
-		mended, before := time.Now(), r.achieved()
-		for _, mend := range mends {
-			if err := mend(); err != nil {
-				r.t.Error(err)
+		<-time.After(time.Duration(rng.Int64N(int64(4 * time.Second))))
+		sim.logf("mended")
+		healedAt, before := time.Now(), sim.progressCounters()
+		for _, heal := range heals {
+			if err := heal(); err != nil {
+				sim.t.Error(err)
 				return
 			}
 		}
-		r.revive()
-		r.progressSince(mended, before)
-		<-time.After(time.Duration(d.Int64N(int64(2 * time.Second))))
+		sim.restartStoppedNodes()
+		sim.waitForProgressSince(healedAt, before)
+		<-time.After(time.Duration(rng.Int64N(int64(2 * time.Second))))
 	}
 }
 
-// revive does what a supervisor of processes does: it starts what has ended.
-func (r *run) revive() {
-	for _, h := range r.hosts {
-		if n := h.running(); n != nil {
-			if err := r.ended(n); err != nil {
-				r.note("%s has ended itself: %v", h.name, err)
-				r.counts["nodes that ended themselves"]++
-				h.take()
+// restartStoppedNodes does what a supervisor of processes does: it starts what has ended.
+func (sim *simulation) restartStoppedNodes() {
+	for _, h := range sim.hosts {
+		if n := h.runningNode(); n != nil {
+			if err := sim.takeFatalError(n); err != nil {
+				sim.logf("%s has ended itself: %v", h.name, err)
+				sim.faultCounts["nodes that ended themselves"]++
+				h.detachNode()
 				_ = n.Close(context.Background()) // the reason was told
 			}
 		}
-		h.connect()
+		h.reconnect()
 	}
-	if err := r.openAll(); err != nil {
-		r.t.Errorf("open: %v", err)
+	if err := sim.openAll(); err != nil {
+		sim.t.Errorf("open: %v", err)
 	}
 }
 
-// progress waits until the cluster has achieved something more.
-func (r *run) progress() { r.progressSince(time.Now(), r.achieved()) }
+// waitForProgress waits until the cluster has achieved something more.
+func (sim *simulation) waitForProgress() {
+	sim.waitForProgressSince(time.Now(), sim.progressCounters())
+}
 
-// progressSince waits until the cluster goes on after the faults were mended, and keeps the
+// waitForProgressSince waits until the cluster goes on after the faults were mended, and keeps the
 // longest such time. Clients never stop asking for something.
-func (r *run) progressSince(mended time.Time, before []uint64) {
-	r.eventually("the cluster goes on", time.Until(mended.Add(recovery)), func() error {
-		for i, n := range r.achieved() {
-			if i < len(before) && n <= before[i] && !r.t.Failed() {
+func (sim *simulation) waitForProgressSince(healedAt time.Time, before []uint64) {
+	sim.eventually("the cluster goes on", time.Until(healedAt.Add(recoveryTimeout)), func() error {
+		for i, n := range sim.progressCounters() {
+			if i < len(before) && n <= before[i] && !sim.t.Failed() {
 				return fmt.Errorf("%d is %d, as before", i, n)
 			}
 		}
 		return nil
 	})
-	r.worst = max(r.worst, time.Since(mended))
+	sim.longestRecovery = max(sim.longestRecovery, time.Since(healedAt))
 }
 
-// achieved counts what must grow: how many commands each shard has applied, as far as a
+// progressCounters counts what must grow: how many commands each shard has applied, as far as a
 // living node knows. Where all may be sold, and refusals enter no log, it is the answers.
-func (r *run) achieved() []uint64 {
-	if !r.scarce {
-		return []uint64{uint64(r.done.Load())}
+func (sim *simulation) progressCounters() []uint64 {
+	if !sim.scarce {
+		return []uint64{uint64(sim.completedCalls.Load())}
 	}
-	all := make([]uint64, r.selling.Load())
-	for _, h := range r.hosts {
+	all := make([]uint64, sim.activeShards.Load())
+	for _, h := range sim.hosts {
 		s, err := h.status()
 		if err != nil {
 			continue
@@ -344,12 +346,12 @@ func (r *run) achieved() []uint64 {
 	return all
 }
 
-// whole waits until all replicas vote and every shard has a leader.
-func (r *run) whole() {
-	r.revive()
-	r.eventually("the cluster is whole", startLimit, func() error {
+// waitUntilHealthy waits until all replicas vote and every shard has a leader.
+func (sim *simulation) waitUntilHealthy() {
+	sim.restartStoppedNodes()
+	sim.eventually("the cluster is whole", startTimeout, func() error {
 		leaders := 0
-		for _, h := range r.members() {
+		for _, h := range sim.members() {
 			s, err := h.status()
 			if err != nil {
 				return err
@@ -363,7 +365,7 @@ func (r *run) whole() {
 				}
 			}
 		}
-		if leaders < shards {
+		if leaders < defaultShards {
 			return fmt.Errorf("%d leaders are ready", leaders)
 		}
 		return nil
@@ -372,139 +374,139 @@ func (r *run) whole() {
 
 // status is what a node says of itself.
 func (h *host) status() (shardrpc.Status, error) {
-	n := h.running()
+	n := h.runningNode()
 	if n == nil {
-		return shardrpc.Status{}, errRefused
+		return shardrpc.Status{}, errConnectionRefused
 	}
 	return n.Local().Status(context.Background())
 }
 
 // eventually polls until f is nil. In virtual time the pauses cost nothing.
-func (r *run) eventually(what string, within time.Duration, f func() error) {
-	r.t.Helper()
-	deadline := time.Now().Add(within)
+func (sim *simulation) eventually(condition string, timeout time.Duration, check func() error) {
+	sim.t.Helper()
+	deadline := time.Now().Add(timeout)
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	for err := f(); err != nil; err = f() {
-		if now := time.Now(); now.After(deadline) || now.After(r.end) {
-			r.over.Store(true)
-			r.t.Fatalf("not within %v: %s: %v", within, what, err)
+	for err := check(); err != nil; err = check() {
+		if now := time.Now(); now.After(deadline) || now.After(sim.deadline) {
+			sim.stopping.Store(true)
+			sim.t.Fatalf("not within %v: %s: %v", timeout, condition, err)
 		}
 		<-tick.C
 	}
 }
 
-// reboot takes the power from all hosts at once.
-func (r *run) reboot() {
-	for _, h := range r.hosts {
-		if err := h.crash(h.disk.Draw()); err != nil {
-			r.t.Error(err)
+// powerCycleAll takes the power from all hosts at once.
+func (sim *simulation) powerCycleAll() {
+	for _, h := range sim.hosts {
+		if err := h.losePower(h.disk.Draw()); err != nil {
+			sim.t.Error(err)
 		}
 	}
-	r.whole()
+	sim.waitUntilHealthy()
 }
 
-// look reads what the cluster has in the end.
-func (r *run) look() {
-	r.askAgain()
-	<-time.After(2 * middleHold) // all but long holds have ended
-	r.final.At = r.recorder.Since(time.Now())
-	for _, id := range r.ids.all {
-		got := r.status(id)
-		r.final.Status[id], r.final.Has[id] = got.Outcome, got.Has
+// readFinalState reads what the cluster has in the end.
+func (sim *simulation) readFinalState() {
+	sim.retryAbandonedRequests()
+	<-time.After(2 * mediumTTL) // all but long holds have ended
+	sim.finalState.At = sim.recorder.Since(time.Now())
+	for _, id := range sim.reservations.ids {
+		got := sim.readReservation(id)
+		sim.finalState.Status[id], sim.finalState.Has[id] = got.Outcome, got.Has
 	}
-	r.agree()
-	for _, sku := range r.skus {
-		got := r.audit(sku)
+	sim.checkReplicasAgree()
+	for _, sku := range sim.skus {
+		got := sim.readReconciliation(sku)
 		if !got.Balanced || got.InTransit != 0 {
-			r.t.Errorf("%s: the cluster says %+v", sku, got)
+			sim.t.Errorf("%s: the cluster says %+v", sku, got)
 		}
-		owed := max(0, got.Short+got.Backordered-r.ahead(sku))
-		r.final.Taken[sku], r.final.OnHand[sku] = got.Reserved+got.Committed, got.Available+got.Reserved+got.Committed+got.Withheld-owed
+		shortfall := max(0, got.Short+got.Backordered-sim.backorderLimit(sku))
+		sim.finalState.Taken[sku], sim.finalState.OnHand[sku] = got.Reserved+got.Committed, got.Available+got.Reserved+got.Committed+got.SafetyStock-shortfall
 	}
 }
 
-// askAgain sends what was given up, or refused, once more. What was given up because it
+// retryAbandonedRequests sends what was given up, or refused, once more. What was given up because it
 // was never done must not be a repetition. What was refused may be: an attempt that arrived
 // after the refusal was a new request.
-func (r *run) askAgain() {
-	for _, q := range r.ids.givenUp {
-		r.eventually("key "+q.Key+" is asked for again", recovery, func() error {
-			attempt := r.recorder.Begin(q.Call)
-			a, err := r.hosts[0].call(false, http.MethodPost, q.path, q.Key, q.body)
-			got := checker.ParseAnswer(q.Kind, a.status, a.body)
-			noted := got
-			noted.Expires = virtual(got.Expires)
-			attempt.End(noted)
-			if err != nil || a.status >= http.StatusInternalServerError {
-				return fmt.Errorf("%d %s %w", a.status, a.body, err)
+func (sim *simulation) retryAbandonedRequests() {
+	for _, req := range sim.reservations.abandoned {
+		sim.eventually("key "+req.Key+" is asked for again", recoveryTimeout, func() error {
+			attempt := sim.recorder.Begin(req.Call)
+			resp, err := sim.hosts[0].call(false, http.MethodPost, req.path, req.Key, req.body)
+			got := checker.ParseAnswer(req.Kind, resp.status, resp.body)
+			recorded := got
+			recorded.Expires = toVirtualTime(got.Expires)
+			attempt.End(recorded)
+			if err != nil || resp.status >= http.StatusInternalServerError {
+				return fmt.Errorf("%d %s %w", resp.status, resp.body, err)
 			}
-			if a.replayed && !q.refused {
-				r.t.Errorf("the client of key %s was told that it has nothing, and it has %s; it heard:\n%s", q.Key, a.body, strings.Join(q.told, "\n"))
+			if resp.replayed && !req.rejected {
+				sim.t.Errorf("the client of key %s was told that it has nothing, and it has %s; it heard:\n%s", req.Key, resp.body, strings.Join(req.attemptLog, "\n"))
 			}
 			if got.ID != "" {
-				r.ids.add(got.ID)
+				sim.reservations.addID(got.ID)
 			}
 			return nil
 		})
 	}
 }
 
-// status is what a reservation is.
-func (r *run) status(id string) (got checker.Answer) {
-	r.eventually("reservation "+id+" is read", recovery, func() error {
-		a, err := r.hosts[0].call(false, http.MethodGet, "/v1/reservations/"+id, "", nil)
+// readReservation is what a reservation is.
+func (sim *simulation) readReservation(id string) (got checker.Answer) {
+	sim.eventually("reservation "+id+" is read", recoveryTimeout, func() error {
+		resp, err := sim.hosts[0].call(false, http.MethodGet, "/v1/reservations/"+id, "", nil)
 		if err != nil {
 			return err
 		}
-		got = checker.ParseAnswer(checker.Read, a.status, a.body)
+		got = checker.ParseAnswer(checker.Read, resp.status, resp.body)
 		if got.Outcome == checker.Unknown || got.Outcome == checker.NotDone {
-			return fmt.Errorf("%d %s", a.status, a.body)
+			return fmt.Errorf("%d %s", resp.status, resp.body)
 		}
 		return nil
 	})
 	return got
 }
 
-// judge holds what clients were told against what a correct stock could have told
+// checkHistory holds what clients were told against what a correct stock could have told
 // them, and against what the cluster has in the end.
-func (r *run) judge(t *testing.T) {
-	rules := checker.Rules{Stock: map[string]int{}, Slack: clockError, Late: lateStart, Stale: staleness, Patience: orderLimit}
-	if r.counts[clockIsSet] > 0 { // by days: log time that was ahead stays so until clocks agree again
-		rules.Late = limit
+func (sim *simulation) checkHistory(t *testing.T) {
+	rules := checker.Rules{Stock: map[string]int{}, Slack: maxClockError, Late: maxLogTimeLag, Stale: maxRejectionStaleness, Patience: linearizationTimeout}
+	if sim.faultCounts[clockJumpFault] > 0 { // by days: log time that was ahead stays so until clocks agree again
+		rules.Late = maxVirtualTime
 	}
-	for _, sku := range r.skus {
-		rules.Stock[sku] = r.stock
+	for _, sku := range sim.skus {
+		rules.Stock[sku] = sim.initialStock
 	}
-	calls := r.recorder.Calls()
-	r.report = checker.Check(calls, rules, &r.final)
-	t.Log(r.report)
-	for _, v := range r.report.Violations {
+	calls := sim.recorder.Calls()
+	sim.report = checker.Check(calls, rules, &sim.finalState)
+	t.Log(sim.report)
+	for _, v := range sim.report.Violations {
 		t.Errorf("%s", v)
 	}
-	if len(r.report.Violations) > 0 {
-		for _, v := range r.report.Violations[:1] {
+	if len(sim.report.Violations) > 0 {
+		for _, v := range sim.report.Violations[:1] {
 			for _, c := range v.Calls {
-				t.Logf("what the leaders had:\n%s", r.watch.between(c.Begin-3*time.Second, c.End+10*time.Second))
+				t.Logf("what the leaders had:\n%s", sim.stockLog.between(c.Begin-3*time.Second, c.End+10*time.Second))
 			}
 		}
-		t.Logf("what happened:\n%s", strings.Join(r.script, "\n"))
+		t.Logf("what happened:\n%s", strings.Join(sim.timeline, "\n"))
 	}
 }
 
-// late counts the outcomes of the last third of the calls.
-func (r *run) late() map[checker.Outcome]int {
-	calls, counts := r.recorder.Calls(), map[checker.Outcome]int{}
+// lastThirdOutcomes counts the outcomes of the last third of the calls.
+func (sim *simulation) lastThirdOutcomes() map[checker.Outcome]int {
+	calls, counts := sim.recorder.Calls(), map[checker.Outcome]int{}
 	for _, c := range calls[len(calls)*2/3:] {
 		counts[c.Outcome]++
 	}
 	return counts
 }
 
-// sums are what the audit says of a SKU.
-type sums struct {
+// reconciliation are what the audit says of a SKU.
+type reconciliation struct {
 	Available   int  `json:"available"`
-	Withheld    int  `json:"safety_stock"`
+	SafetyStock int  `json:"safety_stock"`
 	Short       int  `json:"short"`
 	Backordered int  `json:"backordered"`
 	Reserved    int  `json:"reserved"`
@@ -513,17 +515,17 @@ type sums struct {
 	Balanced    bool `json:"balanced"`
 }
 
-func (r *run) audit(sku string) (s sums) {
-	r.eventually("the audit is answered", recovery, func() error {
-		a, err := r.hosts[0].call(true, http.MethodGet, "/v1/skus/"+sku+"/audit", "", nil)
-		if err == nil && a.status != http.StatusOK {
-			err = fmt.Errorf("%d %s", a.status, a.body)
+func (sim *simulation) readReconciliation(sku string) (s reconciliation) {
+	sim.eventually("the audit is answered", recoveryTimeout, func() error {
+		resp, err := sim.hosts[0].call(true, http.MethodGet, "/v1/skus/"+sku+"/audit", "", nil)
+		if err == nil && resp.status != http.StatusOK {
+			err = fmt.Errorf("%d %s", resp.status, resp.body)
 		}
 		if err != nil {
 			return err
 		}
-		s = sums{}
-		return json.Unmarshal(a.body, &s)
+		s = reconciliation{}
+		return json.Unmarshal(resp.body, &s)
 	})
 	return s
 }

@@ -10,51 +10,51 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// successions is enough for one run in three to fail without the fix, which is in
+// successionCount is enough for one run in three to fail without the fix, which is in
 // shard/raftgroup/gate.go.
-const successions = 10
+const successionCount = 10
 
-// TestLeaderReturnsToItsSuccessor: a leader returns with entries that no other replica has,
+// TestOldLeaderRejoinsBeforeSuccessorCommits: a leader returns with entries that no other replica has,
 // while its successor's first entry is blocked by a slow disk. The leader's entry at that
 // index was never committed, and no replica may apply it.
-func TestLeaderReturnsToItsSuccessor(t *testing.T) {
-	long(t)
-	seed := number(t, seedEnv, rand.Uint64())
+func TestOldLeaderRejoinsBeforeSuccessorCommits(t *testing.T) {
+	skipIfShort(t)
+	seed := uintFromEnv(t, seedEnv, rand.Uint64())
 	t.Logf("again: %s=%d go test -count=1 -run '^TestLeaderReturnsToItsSuccessor$' ./tests/clustersim", seedEnv, seed)
-	simulate(t, seed, func(*run) {}, func(r *run, d *rand.Rand) {
-		for range successions {
-			r.succeed(d)
+	simulate(t, seed, func(*simulation) {}, func(sim *simulation, rng *rand.Rand) {
+		for range successionCount {
+			sim.rejoinDuringSuccession(rng)
 		}
 	})
 }
 
-// succeed isolates the leader of shard 0, and reconnects it while its successor waits for
+// rejoinDuringSuccession isolates the leader of shard 0, and reconnects it while its successor waits for
 // its disk.
-func (r *run) succeed(d *rand.Rand) {
-	r.whole()
-	old := r.leads(0)
-	r.note("%s, which leads, is cut off, and the disks of the others stall", old.name)
-	r.net.Isolate(old.name, true)
-	for _, h := range r.hosts {
+func (sim *simulation) rejoinDuringSuccession(rng *rand.Rand) {
+	sim.waitUntilHealthy()
+	old := sim.waitForLeader(0)
+	sim.logf("%s, which leads, is cut off, and the disks of the others stall", old.name)
+	sim.net.Isolate(old.name, true)
+	for _, h := range sim.hosts {
 		if h != old {
 			h.disk.Stall(true)
 		}
 	}
-	<-time.After(2*time.Second + time.Duration(d.Int64N(int64(2*time.Second))))
-	r.note("%s is back", old.name)
-	r.net.Isolate(old.name, false)
-	<-time.After(time.Duration(d.Int64N(int64(200 * time.Millisecond))))
-	r.note("the disks are back")
-	for _, h := range r.hosts {
+	<-time.After(2*time.Second + time.Duration(rng.Int64N(int64(2*time.Second))))
+	sim.logf("%s is back", old.name)
+	sim.net.Isolate(old.name, false)
+	<-time.After(time.Duration(rng.Int64N(int64(200 * time.Millisecond))))
+	sim.logf("the disks are back")
+	for _, h := range sim.hosts {
 		h.disk.Stall(false)
 	}
-	r.progress()
+	sim.waitForProgress()
 }
 
-// leads returns the host that leads a shard.
-func (r *run) leads(shard int) (leader *host) {
-	r.eventually(fmt.Sprintf("shard %d has a leader", shard), startLimit, func() error {
-		for _, h := range r.hosts {
+// waitForLeader returns the host that leads a shard.
+func (sim *simulation) waitForLeader(shard int) (leader *host) {
+	sim.eventually(fmt.Sprintf("shard %d has a leader", shard), startTimeout, func() error {
+		for _, h := range sim.hosts {
 			s, err := h.status()
 			if err == nil && slices.ContainsFunc(s.Shards, func(s shardrpc.ShardStatus) bool { return int(s.Shard) == shard && s.Ready }) {
 				leader = h
@@ -69,20 +69,20 @@ func (r *run) leads(shard int) (leader *host) {
 // TestStopWithAHungDisk stops nodes whose disks have just begun to hang. A node with
 // unwritten data must report why it can't stop in time, and lose nothing.
 func TestStopWithAHungDisk(t *testing.T) {
-	long(t)
-	seed := number(t, seedEnv, rand.Uint64())
+	skipIfShort(t)
+	seed := uintFromEnv(t, seedEnv, rand.Uint64())
 	t.Logf("again: %s=%d go test -count=1 -run '^TestStopWithAHungDisk$' ./tests/clustersim", seedEnv, seed)
-	simulate(t, seed, func(*run) {}, func(r *run, d *rand.Rand) {
+	simulate(t, seed, func(*simulation) {}, func(sim *simulation, rng *rand.Rand) {
 		for range 15 {
-			r.whole()
-			h := r.draw(d)
-			r.note("%s is stopped while its disk stalls", h.name)
+			sim.waitUntilHealthy()
+			h := sim.randomHost(rng)
+			sim.logf("%s is stopped while its disk stalls", h.name)
 			h.disk.Stall(true)
-			<-time.After(time.Duration(d.Int64N(int64(30 * time.Millisecond))))
-			h.stop(r.t)
+			<-time.After(time.Duration(rng.Int64N(int64(30 * time.Millisecond))))
+			h.stop(sim.t)
 			h.disk.Stall(false)
-			r.revive()
-			r.progress()
+			sim.restartStoppedNodes()
+			sim.waitForProgress()
 		}
 	})
 }
@@ -90,57 +90,57 @@ func TestStopWithAHungDisk(t *testing.T) {
 // TestCatchUpBySnapshots: hosts miss more than the logs keep, and have another fault while
 // they receive snapshots.
 func TestCatchUpBySnapshots(t *testing.T) {
-	long(t)
-	seed := number(t, seedEnv, rand.Uint64())
+	skipIfShort(t)
+	seed := uintFromEnv(t, seedEnv, rand.Uint64())
 	t.Logf("again: %s=%d go test -count=1 -run '^TestCatchUpBySnapshots$' ./tests/clustersim", seedEnv, seed)
-	prepare := func(r *run) {
-		r.pace = 40 * time.Millisecond
+	prepare := func(sim *simulation) {
+		sim.maxOrderPause = 40 * time.Millisecond
 		// Logs keep only seconds.
-		r.base.Storage.SnapshotEvery, r.base.Storage.SnapshotAfter, r.base.Storage.Trailing = time.Second, 8, 4
+		sim.baseConfig.Storage.SnapshotEvery, sim.baseConfig.Storage.SnapshotAfter, sim.baseConfig.Storage.Trailing = time.Second, 8, 4
 	}
-	simulate(t, seed, prepare, func(r *run, d *rand.Rand) {
+	simulate(t, seed, prepare, func(sim *simulation, rng *rand.Rand) {
 		for range 5 {
-			r.catchUp(d)
+			sim.faultDuringCatchUp(rng)
 		}
 	})
 }
 
-// catchUp reconnects a host, which is isolated, paused or stopped meanwhile.
-func (r *run) catchUp(d *rand.Rand) {
-	r.whole()
-	h := r.draw(d)
-	r.note("%s is cut off until it needs snapshots", h.name)
-	r.net.Isolate(h.name, true)
+// faultDuringCatchUp reconnects a host, which is isolated, paused or stopped meanwhile.
+func (sim *simulation) faultDuringCatchUp(rng *rand.Rand) {
+	sim.waitUntilHealthy()
+	h := sim.randomHost(rng)
+	sim.logf("%s is cut off until it needs snapshots", h.name)
+	sim.net.Isolate(h.name, true)
 	<-time.After(20 * time.Second)
-	r.note("%s is back", h.name)
-	r.net.Isolate(h.name, false)
-	<-time.After(time.Duration(d.Int64N(int64(2 * time.Second))))
-	switch d.IntN(4) {
+	sim.logf("%s is back", h.name)
+	sim.net.Isolate(h.name, false)
+	<-time.After(time.Duration(rng.Int64N(int64(2 * time.Second))))
+	switch rng.IntN(4) {
 	case 0:
-		r.note("%s stands still", h.name)
-		h.pause(true)
-		<-time.After(time.Duration(d.Int64N(int64(30 * time.Second))))
-		h.pause(false)
+		sim.logf("%s stands still", h.name)
+		h.setPaused(true)
+		<-time.After(time.Duration(rng.Int64N(int64(30 * time.Second))))
+		h.setPaused(false)
 	case 1:
-		r.note("%s is killed", h.name)
+		sim.logf("%s is killed", h.name)
 		if err := h.kill(); err != nil {
-			r.t.Error(err)
+			sim.t.Error(err)
 		}
 	case 2:
-		r.note("%s loses its power", h.name)
-		if err := h.crash(h.disk.Draw()); err != nil {
-			r.t.Error(err)
+		sim.logf("%s loses its power", h.name)
+		if err := h.losePower(h.disk.Draw()); err != nil {
+			sim.t.Error(err)
 		}
 	case 3:
-		r.note("%s is stopped", h.name)
-		h.stop(r.t)
+		sim.logf("%s is stopped", h.name)
+		h.stop(sim.t)
 	}
-	r.revive()
-	r.progress()
+	sim.restartStoppedNodes()
+	sim.waitForProgress()
 }
 
-// long leaves a test to make check: TestCluster runs the same code for the race detector.
-func long(t *testing.T) {
+// skipIfShort leaves a test to make check: TestRandomFaults runs the same code for the race detector.
+func skipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("simulates for long: make check")

@@ -9,57 +9,57 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// TestSplit sells from one shard, and at some moment of a run full of faults from all of them. Then each key from before
+// TestSplitUnderFaults sells from one shard, and at some moment of a run full of faults from all of them. Then each key from before
 // gets its first answer again. Every second run has five nodes, of which some lead a shard and have no replica of the
 // first.
-func TestSplit(t *testing.T) {
-	long(t)
-	seeds := number(t, seedsEnv, usualSeeds)
-	first := number(t, seedEnv, rand.Uint64())
+func TestSplitUnderFaults(t *testing.T) {
+	skipIfShort(t)
+	seeds := uintFromEnv(t, seedsEnv, defaultSeeds)
+	first := uintFromEnv(t, seedEnv, rand.Uint64())
 	for seed := first; seed != first+seeds && !t.Failed(); seed++ {
 		t.Logf("again: %s=%d go test -count=1 -run '^TestSplit$' ./tests/clustersim", seedEnv, seed)
-		simulate(t, seed, func(r *run) {
-			r.faults, r.buyers, r.base.InUse = int(number(t, faultsEnv, 8))/2, true, 1
-			r.selling.Store(1)
+		simulate(t, seed, func(sim *simulation) {
+			sim.faultCount, sim.sendsBuyerIDs, sim.baseConfig.InUse = int(uintFromEnv(t, faultsEnv, 8))/2, true, 1
+			sim.activeShards.Store(1)
 			for i := range 2 * int(seed%2) {
-				h := newHost(r.cluster, hosts+i)
-				h.leaves(true)
-				r.hosts = append(r.hosts, h)
+				h := newHost(sim.cluster, defaultHosts+i)
+				h.setNonMember(true)
+				sim.hosts = append(sim.hosts, h)
 			}
-		}, (*run).troubledSplit)
+		}, (*simulation).splitDuringFaults)
 	}
 }
 
-func (r *run) troubledSplit(d *rand.Rand) {
-	for _, h := range r.hosts[hosts:] {
-		h.leaves(false)
-		r.revive()
-		r.placed()
+func (sim *simulation) splitDuringFaults(rng *rand.Rand) {
+	for _, h := range sim.hosts[defaultHosts:] {
+		h.setNonMember(false)
+		sim.restartStoppedNodes()
+		sim.waitForPlacement()
 	}
 	var split sync.WaitGroup
-	after := time.Duration(d.Int64N(int64(8 * time.Second)))
+	after := time.Duration(rng.Int64N(int64(8 * time.Second)))
 	split.Go(func() {
 		<-time.After(after)
-		r.decide(clusterconfig.Change{Op: clusterconfig.Split})
+		sim.commitConfigChange(clusterconfig.Change{Op: clusterconfig.Split})
 	})
-	r.trouble(d)
+	sim.injectFaults(rng)
 	split.Wait()
-	r.repeat()
-	r.whole()
-	r.selling.Store(shards)
-	r.progress()
-	r.trouble(d)
+	sim.replayAcceptedRequests()
+	sim.waitUntilHealthy()
+	sim.activeShards.Store(defaultShards)
+	sim.waitForProgress()
+	sim.injectFaults(rng)
 }
 
-// repeat sends again what was asked for until now.
-func (r *run) repeat() {
-	r.ids.mu.Lock()
-	before := r.ids.kept
-	r.ids.mu.Unlock()
-	c := r.newClient(clients + 1)
-	for _, q := range before {
-		if got, err := c.insist(q.request); err != nil || got.ID != q.id {
-			r.t.Errorf("key %s got %s, and then %s: %v", q.Key, q.id, got.ID, err)
+// replayAcceptedRequests sends again what was asked for until now.
+func (sim *simulation) replayAcceptedRequests() {
+	sim.reservations.mu.Lock()
+	before := sim.reservations.accepted
+	sim.reservations.mu.Unlock()
+	c := sim.newClient(clientCount + 1)
+	for _, req := range before {
+		if got, err := c.sendWithRetries(req.request); err != nil || got.ID != req.id {
+			sim.t.Errorf("key %s got %s, and then %s: %v", req.Key, req.id, got.ID, err)
 		}
 	}
 }

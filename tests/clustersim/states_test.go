@@ -9,35 +9,35 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// states has the rolling hashes seen on replicas, by number of commands. If a
+// stateHashLog has the rolling hashes seen on replicas, by number of commands. If a
 // replica had a different hash after as many commands, replicas have diverged,
 // which no restart, rebuild or change of leader may cause.
-type states struct {
+type stateHashLog struct {
 	mu   sync.Mutex
-	seen map[stateAt]state
+	seen map[replicaPosition]observedHash
 }
 
-type stateAt struct {
+type replicaPosition struct {
 	shard    allocator.ShardID
 	commands uint64
 }
 
-type state struct {
+type observedHash struct {
 	hash uint64
 	host string
 	at   time.Duration
 }
 
 // compare compares the replicas of a host with all earlier states.
-func (s *states) compare(host string, status *shardrpc.Status, at time.Duration) error {
+func (s *stateHashLog) compare(host string, status *shardrpc.Status, at time.Duration) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range status.Shards {
 		r := &status.Shards[i]
-		where := stateAt{r.Shard, r.Commands}
+		where := replicaPosition{r.Shard, r.Commands}
 		first, ok := s.seen[where]
 		if !ok {
-			s.seen[where] = state{r.StateHash, host, at}
+			s.seen[where] = observedHash{r.StateHash, host, at}
 			continue
 		}
 		if first.hash != r.StateHash {
@@ -48,14 +48,14 @@ func (s *states) compare(host string, status *shardrpc.Status, at time.Duration)
 	return nil
 }
 
-// agree waits until all replicas have applied the same number of commands, and
+// checkReplicasAgree waits until all replicas have applied the same number of commands, and
 // compares them.
-func (r *run) agree() {
+func (sim *simulation) checkReplicasAgree() {
 	var all []shardrpc.Status
-	r.eventually("all replicas have applied as much", startLimit, func() error {
+	sim.eventually("all replicas have applied as much", startTimeout, func() error {
 		all = all[:0]
 		commands := map[allocator.ShardID]uint64{}
-		for _, h := range r.members() {
+		for _, h := range sim.members() {
 			status, err := h.status()
 			if err != nil {
 				return err
@@ -70,9 +70,9 @@ func (r *run) agree() {
 		}
 		return nil
 	})
-	for i, h := range r.members() {
-		if err := r.states.compare(h.name, &all[i], time.Since(r.began)); err != nil {
-			r.t.Error(err)
+	for i, h := range sim.members() {
+		if err := sim.stateHashes.compare(h.name, &all[i], time.Since(sim.startedAt)); err != nil {
+			sim.t.Error(err)
 		}
 	}
 }

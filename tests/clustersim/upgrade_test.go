@@ -22,61 +22,61 @@ import (
 // host is away until it needs snapshots, so both versions send them to each other. One host goes back
 // and forth; when the cluster uses the new format none can.
 func TestRollingUpgrade(t *testing.T) {
-	long(t)
+	skipIfShort(t)
 	const before, after = format.Newest, format.Newest + 1
-	seed := number(t, seedEnv, rand.Uint64())
+	seed := uintFromEnv(t, seedEnv, rand.Uint64())
 	t.Logf("again: %s=%d go test -count=1 -run '^TestRollingUpgrade$' ./tests/clustersim", seedEnv, seed)
-	simulate(t, seed, func(r *run) {
-		r.base.Storage.SnapshotEvery, r.base.Storage.SnapshotAfter, r.base.Storage.Trailing = 2*time.Second, 8, 4
-	}, func(r *run, d *rand.Rand) {
+	simulate(t, seed, func(sim *simulation) {
+		sim.baseConfig.Storage.SnapshotEvery, sim.baseConfig.Storage.SnapshotAfter, sim.baseConfig.Storage.Trailing = 2*time.Second, 8, 4
+	}, func(sim *simulation, rng *rand.Rand) {
 		for _, step := range []struct {
 			host int
 			to   format.Version
 		}{{0, after}, {1, before}, {0, before}, {0, after}, {1, after}} {
-			r.replaceVersion(d, r.hosts[step.host], step.to)
-			r.uses(before)
+			sim.replaceVersion(rng, sim.hosts[step.host], step.to)
+			sim.waitForFormat(before)
 		}
-		r.replaceVersion(d, r.hosts[2], after)
-		r.uses(before)
-		r.decide(clusterconfig.Change{Op: clusterconfig.Upgrade, Format: after})
-		r.uses(after)
-		r.progress()
+		sim.replaceVersion(rng, sim.hosts[2], after)
+		sim.waitForFormat(before)
+		sim.commitConfigChange(clusterconfig.Change{Op: clusterconfig.Upgrade, Format: after})
+		sim.waitForFormat(after)
+		sim.waitForProgress()
 
-		h := r.draw(d)
+		h := sim.randomHost(rng)
 		for h.stop(t); !h.hasEntriesOf(after); h.stop(t) { // who asks may have been refused by who leads, without an entry
-			r.revive()
-			r.progress()
+			sim.restartStoppedNodes()
+			sim.waitForProgress()
 		}
-		h.newest = before
+		h.newestFormat = before
 		if err := h.open(); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("uses format %d, but this version of Stockade supports formats up to %d", after, before)) {
 			t.Errorf("the old version was started: %v", err)
 		}
-		h.newest = after
-		r.revive()
+		h.newestFormat = after
+		sim.restartStoppedNodes()
 	})
 }
 
 // replaceVersion restarts a host with a version that knows the formats up to newest.
-func (r *run) replaceVersion(d *rand.Rand, h *host, newest format.Version) {
-	r.whole()
-	r.note("%s gets a version that knows format %d", h.name, newest)
-	if d.IntN(2) == 0 {
-		h.stop(r.t)
+func (sim *simulation) replaceVersion(rng *rand.Rand, h *host, newest format.Version) {
+	sim.waitUntilHealthy()
+	sim.logf("%s gets a version that knows format %d", h.name, newest)
+	if rng.IntN(2) == 0 {
+		h.stop(sim.t)
 	} else if err := h.kill(); err != nil {
-		r.t.Error(err)
+		sim.t.Error(err)
 	}
 	<-time.After(6 * time.Second)
-	h.newest = newest
-	r.revive()
-	r.whole()
-	r.progress()
+	h.newestFormat = newest
+	sim.restartStoppedNodes()
+	sim.waitUntilHealthy()
+	sim.waitForProgress()
 }
 
-// uses waits until all nodes write a format.
-func (r *run) uses(f format.Version) {
-	r.eventually(fmt.Sprintf("the cluster uses format %d", f), startLimit, func() error {
-		for _, h := range r.hosts {
-			if c := h.running().Cluster(); c.Format != f {
+// waitForFormat waits until all nodes write a format.
+func (sim *simulation) waitForFormat(f format.Version) {
+	sim.eventually(fmt.Sprintf("the cluster uses format %d", f), startTimeout, func() error {
+		for _, h := range sim.hosts {
+			if c := h.runningNode().Cluster(); c.Format != f {
 				return fmt.Errorf("%s writes format %d", h.name, c.Format)
 			}
 		}

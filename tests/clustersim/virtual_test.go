@@ -33,34 +33,34 @@ func inVirtualTime(t *testing.T, f func(t *testing.T)) {
 	// What is pooled may have channels of an earlier bubble. A pool is empty after two collections.
 	runtime.GC()
 	runtime.GC()
-	stop := boundMemory(t, heapLimit)
+	stop := limitHeap(t, heapLimit)
 	defer stop()
 	simtime.Test(t, func(t *testing.T) {
-		hangs := time.AfterFunc(limit, func() { panic(fmt.Sprintf("the cluster goes on after %v of virtual time", limit)) })
+		hangs := time.AfterFunc(maxVirtualTime, func() { panic(fmt.Sprintf("the cluster goes on after %v of virtual time", maxVirtualTime)) })
 		defer hangs.Stop()
 		f(t)
 	})
 }
 
-// boundMemory ends the process if a cluster takes more memory than most: in
+// limitHeap ends the process if a cluster takes more memory than most: in
 // virtual time a leak grows fast.
-func boundMemory(t *testing.T, most uint64) (stop func()) {
-	tick, over := time.NewTicker(100*time.Millisecond), make(chan struct{})
+func limitHeap(t *testing.T, maxBytes uint64) (stop func()) {
+	tick, done := time.NewTicker(100*time.Millisecond), make(chan struct{})
 	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	go func() {
 		for {
 			select {
-			case <-over:
+			case <-done:
 				return
 			case <-tick.C:
 			}
-			if metrics.Read(sample); sample[0].Value.Uint64() > most {
-				panic(fmt.Sprintf("%s: the cluster takes more than %d MiB of memory", t.Name(), most>>20))
+			if metrics.Read(sample); sample[0].Value.Uint64() > maxBytes {
+				panic(fmt.Sprintf("%s: the cluster takes more than %d MiB of memory", t.Name(), maxBytes>>20))
 			}
 		}
 	}()
 	return func() {
 		tick.Stop()
-		close(over)
+		close(done)
 	}
 }

@@ -14,69 +14,69 @@ import (
 )
 
 const (
-	watchEvery = 250 * time.Millisecond
-	watchLines = 2000 // the last ones are kept
+	stockSampleInterval = 250 * time.Millisecond
+	maxStockSamples     = 2000 // the last ones are kept
 )
 
-// watch periodically records the stock of all shards' leaders, and the levels
+// stockLog periodically records the stock of all shards' leaders, and the levels
 // known to each host, to explain a failed run.
-type watch struct {
-	mu    sync.Mutex
-	lines []watchLine
+type stockLog struct {
+	mu      sync.Mutex
+	samples []stockSample
 }
 
-type watchLine struct {
+type stockSample struct {
 	at   time.Duration
 	text string
 }
 
-func (w *watch) run(r *run) {
-	tick := time.NewTicker(watchEvery)
+func (w *stockLog) sampleUntilStopped(sim *simulation) {
+	tick := time.NewTicker(stockSampleInterval)
 	defer tick.Stop()
-	for !r.over.Load() {
+	for !sim.stopping.Load() {
 		<-tick.C
 		var text strings.Builder
-		for _, h := range r.hosts {
+		for _, h := range sim.hosts {
 			h.mu.Lock()
 			node, paused := h.node, h.paused
 			h.mu.Unlock()
 			if node == nil || paused {
 				continue
 			}
-			r.compare(h)
-			for _, sku := range r.skus {
-				look(&text, h.name, node, allocator.SKU(sku))
+			sim.compareStateHashes(h)
+			for _, sku := range sim.skus {
+				describeStock(&text, h.name, node, allocator.SKU(sku))
 			}
 		}
 		w.mu.Lock()
-		w.lines = append(w.lines[max(0, len(w.lines)-watchLines+1):], watchLine{time.Since(r.began), text.String()})
+		w.samples = append(w.samples[max(0, len(w.samples)-maxStockSamples+1):], stockSample{time.Since(sim.startedAt), text.String()})
 		w.mu.Unlock()
 	}
 }
 
-// compare compares the replicas of a host with earlier states.
-func (r *run) compare(h *host) {
-	if r.t.Failed() {
+// compareStateHashes compares the replicas of a host with earlier states.
+func (sim *simulation) compareStateHashes(h *host) {
+	if sim.t.Failed() {
 		return // the first difference is enough
 	}
 	status, err := h.status()
 	if err == nil {
-		err = r.states.compare(h.name, &status, time.Since(r.began))
+		err = sim.stateHashes.compare(h.name, &status, time.Since(sim.startedAt))
 	}
-	if err != nil && !errors.Is(err, errRefused) {
-		r.t.Error(err)
+	if err != nil && !errors.Is(err, errConnectionRefused) {
+		sim.t.Error(err)
 	}
 }
 
-// look adds a host's stock and levels of one SKU.
-func look(text *strings.Builder, name string, node *shard.Node, sku allocator.SKU) {
+// describeStock adds a host's stock and levels of one SKU.
+func describeStock(text *strings.Builder, name string, node *shard.Node, sku allocator.SKU) {
 	q := shardrpc.BucketsRequest{SKU: sku}
-	for i := range shards {
+	for i := range defaultShards {
 		q.Shards = append(q.Shards, allocator.ShardID(i))
 	}
 	fmt.Fprintf(text, "\n    %s, %s:", name, sku)
-	answers, _ := node.Local().Buckets(context.Background(), q) // the node may be stopping
-	for _, a := range answers {
+	responses, _ := node.Local().Buckets(context.Background(), q) // the node may be stopping
+	for _, a := range responses {
 		if a.Report != nil {
 			fmt.Fprintf(text, " [%s, %d in line]", bucketText(a.Report), a.Waiting)
 		}
@@ -98,11 +98,11 @@ func bucketText(b *allocator.BucketReport) string {
 }
 
 // between returns the records of a period.
-func (w *watch) between(from, to time.Duration) string {
+func (w *stockLog) between(from, to time.Duration) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var text strings.Builder
-	for _, l := range w.lines {
+	for _, l := range w.samples {
 		if l.at >= from && l.at <= to {
 			fmt.Fprintf(&text, "%9.3f s%s\n", l.at.Seconds(), l.text)
 		}

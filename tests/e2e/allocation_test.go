@@ -14,26 +14,26 @@ import (
 	"stockade/router/api"
 )
 
-// TestMoveAndBack: units are put aside for partners whose SKUs are looked after by several shards, while the leader that
+// TestAllocationSurvivesFailover: units are put aside for partners whose SKUs are looked after by several shards, while the leader that
 // gives them is killed. Then the leader that has to send some back is killed too. Each request is repeated.
-func TestMoveAndBack(t *testing.T) {
+func TestAllocationSurvivesFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
 	nodes := sharedNodes(t)
 	const lamp, partners = "aside-lamp", 6
-	put(t, nodes[0], lamp, map[string]any{"on_hand": 60})
+	createSKU(t, nodes[0], lamp, map[string]any{"on_hand": 60})
 	for i := range partners {
-		put(t, nodes[0], fmt.Sprint("aside-", i), map[string]any{"on_hand": 1})
+		createSKU(t, nodes[0], fmt.Sprint("aside-", i), map[string]any{"on_hand": 1})
 	}
 	move := func(first int, key string, req api.MoveRequest) {
 		t.Helper()
 		for range 2 {
-			a, err := insist(nodes, first, clitest.Timeout, func(n *process) (apitest.Response, error) {
+			resp, err := sendWithRetries(nodes, first, clitest.Timeout, func(n *process) (apitest.Response, error) {
 				return apitest.Call(http.MethodPost, n.Ops, "/v1/skus/"+lamp+"/move", key, req)
 			})
-			if err != nil || a.Status != http.StatusOK {
-				t.Fatalf("%+v: %v, %d %s", req, err, a.Status, a.Body)
+			if err != nil || resp.Status != http.StatusOK {
+				t.Fatalf("%+v: %v, %d %s", req, err, resp.Status, resp.Body)
 			}
 		}
 	}
@@ -42,9 +42,9 @@ func TestMoveAndBack(t *testing.T) {
 		await.Eventually(t, when, clitest.Timeout, func() error {
 			sum := int64(0)
 			for i := range partners {
-				sum += audit(t, nodes[0].addresses, fmt.Sprint("aside-", i)).OnHand
+				sum += reconcileStock(t, nodes[0].addresses, fmt.Sprint("aside-", i)).OnHand
 			}
-			if now := audit(t, nodes[0].addresses, lamp); now.OnHand != lamps || sum != others {
+			if now := reconcileStock(t, nodes[0].addresses, lamp); now.OnHand != lamps || sum != others {
 				return fmt.Errorf("%d lamps and %d of the partners are on hand, want %d and %d", now.OnHand, sum, lamps, others)
 			}
 			return nil
@@ -52,21 +52,21 @@ func TestMoveAndBack(t *testing.T) {
 	}
 	for i := range partners {
 		if i == 2 {
-			nodes[leaderOf(t, nodes, int(allocator.Anchor(lamp, failoverShards)))].kill(t)
+			nodes[leaderIndex(t, nodes, int(allocator.Anchor(lamp, sharedShardCount)))].kill(t)
 		}
 		move(i, fmt.Sprint("aside-", i), api.MoveRequest{ToSKU: fmt.Sprint("aside-", i), Quantity: 5})
 	}
 	startAll(t, nodes)
 	check("all have theirs", 30, partners*6)
 
-	until := time.Now().Add(10 * time.Second)
-	move(0, "aside-back", api.MoveRequest{ToSKU: "aside-0", Quantity: 20, BackAt: api.TimeOf(until)})
+	backAt := time.Now().Add(10 * time.Second)
+	move(0, "aside-back", api.MoveRequest{ToSKU: "aside-0", Quantity: 20, BackAt: api.TimeOf(backAt)})
 	sold, p := reserveLines(t, nodes[0], "aside-sold", "ann", api.Line{SKU: "aside-0", Quantity: 18})
 	if p.Code != "" {
 		t.Fatal(errors.New(p.Code))
 	}
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].HTTP, "/v1/reservations/"+sold.ID+"/confirm", "", nil)
-	nodes[leaderOf(t, nodes, int(allocator.Anchor("aside-0", failoverShards)))].kill(t)
+	nodes[leaderIndex(t, nodes, int(allocator.Anchor("aside-0", sharedShardCount)))].kill(t)
 	startAll(t, nodes)
 	check("what is not sold is back", 18, partners*6+12)
 }

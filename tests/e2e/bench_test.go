@@ -20,8 +20,8 @@ import (
 	"stockade/router/api"
 )
 
-// documentedBench matches the benchmarks that documents show.
-var documentedBench = regexp.MustCompile(`(?m)^(?:go run \./cmd/)?stockade (bench(?: [^|>#\n]*)?)`)
+// documentedBenchCommand matches the benchmarks that documents show.
+var documentedBenchCommand = regexp.MustCompile(`(?m)^(?:go run \./cmd/)?stockade (bench(?: [^|>#\n]*)?)`)
 
 // TestBench runs, for a shorter time, what the documents show, and the other workloads, in an
 // open loop and in a closed one. That the units add up is the benchmark's own proof; whether
@@ -34,7 +34,7 @@ func TestBench(t *testing.T) {
 	}
 	others := len(runs)
 	for _, page := range []string{"README.md", "docs/benchmark.md"} {
-		for _, m := range documentedBench.FindAllStringSubmatch(testfile.Read(t, "../../"+page), -1) {
+		for _, m := range documentedBenchCommand.FindAllStringSubmatch(testfile.Read(t, "../../"+page), -1) {
 			if !strings.HasPrefix(m[1], "bench check") { // TestBenchReports has that
 				runs = append(runs, m[1])
 			}
@@ -68,9 +68,9 @@ func TestBench(t *testing.T) {
 // interrupted run.
 func TestBenchReports(t *testing.T) {
 	node := sharedNodes(t)[0]
-	at := []string{"bench", "--ops-url", "http://" + node.Ops, "--warmup", "0s"}
+	baseArgs := []string{"bench", "--ops-url", "http://" + node.Ops, "--warmup", "0s"}
 	html := filepath.Join(t.TempDir(), "r.html")
-	r := runCommand(t, append(at, "--duration", "300ms", "--html", html, "--json")...)
+	r := runCommand(t, append(baseArgs, "--duration", "300ms", "--html", html, "--json")...)
 	if r.Code != clitest.ExitOK {
 		t.Errorf("exit code %d: %s%s", r.Code, r.Stdout, r.Stderr)
 	}
@@ -98,7 +98,7 @@ func TestBenchReports(t *testing.T) {
 	}))
 	defer target.Close()
 	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, currentBinary(t), append(at, "--duration", "1h", "--target", target.Listener.Addr().String())...)
+	cmd := exec.CommandContext(ctx, currentBinary(t), append(baseArgs, "--duration", "1h", "--target", target.Listener.Addr().String())...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr

@@ -79,8 +79,8 @@ func runCommand(t *testing.T, args ...string) clitest.Result {
 func startDev(t *testing.T, flags ...string) *process {
 	t.Helper()
 	p := &process{id: "dev", dir: t.TempDir(), args: append(clitest.OnFreePorts("dev"), flags...)}
-	p.startFor(t)
-	p.ready(t)
+	p.startWithCleanup(t)
+	p.waitUntilReady(t)
 	t.Cleanup(func() {
 		p.signal(t, syscall.SIGTERM)
 		if code := p.wait(t); code != clitest.ExitOK {

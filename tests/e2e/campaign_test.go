@@ -22,21 +22,21 @@ import (
 
 const (
 	campaignClients = 8
-	campaignPace    = 80 * time.Millisecond
+	maxOrderPause   = 80 * time.Millisecond
 
-	// campaignRecent is younger than the retention: such reservations are still known.
-	campaignRecent = 10 * time.Minute
-	briefHold      = 2 * time.Second
+	// maxVerifiedAge is younger than the retention: such reservations are still known.
+	maxVerifiedAge = 10 * time.Minute
+	briefTTL       = 2 * time.Second
 
 	// Limits of clock differences: how far log time may be ahead of this machine's clock,
 	// and how old the data behind a refusal may be.
-	campaignSlack  = 200 * time.Millisecond
-	campaignLate   = time.Minute // how far log time may be behind: the time that all nodes were down
-	campaignStale  = 50 * time.Millisecond
-	campaignOrder  = 20 * time.Second // limit for finding one order of all calls of a SKU
-	campaignOrders = 2 * time.Minute  // and of all SKUs: long campaigns have hundreds
+	maxLogTimeLead             = 200 * time.Millisecond
+	maxLogTimeLag              = time.Minute // how far log time may be behind: the time that all nodes were down
+	maxRejectionStaleness      = 50 * time.Millisecond
+	linearizationTimeoutPerSKU = 20 * time.Second // limit for finding one order of all calls of a SKU
+	linearizationTimeoutTotal  = 2 * time.Minute  // and of all SKUs: long campaigns have hundreds
 
-	fewCalls = 1000 // too few for buyers to compete
+	minCallsForContention = 1000 // too few for buyers to compete
 
 	// historyDir gets the history of a failed campaign.
 	historyDir     = "../../bin"
@@ -48,16 +48,16 @@ const (
 // ones. They are plentiful at first, run short, and are nearly or entirely sold out when
 // the next sale begins. One more SKU never runs short.
 const (
-	campaignSale = 30 * time.Second
-	saleStock    = 20
-	plenty       = "plenty"
-	plentyStock  = 10_000_000
+	saleDuration   = 30 * time.Second
+	saleStock      = 20
+	plentifulSKU   = "plenty"
+	plentifulStock = 10_000_000
 )
 
 // campaignStock is how many units of a SKU there are.
 func campaignStock(sku string) int {
-	if sku == plenty {
-		return plentyStock
+	if sku == plentifulSKU {
+		return plentifulStock
 	}
 	return saleStock
 }
@@ -66,79 +66,79 @@ func campaignStock(sku string) int {
 // two nodes at once, and retry while the outcome is unknown. In the end the recorded
 // answers are checked against one correct stock.
 type campaign struct {
-	t        *testing.T
-	seed     uint64
-	buyers   int
-	nodes    []*process
-	doors    []*process // that clients ask: the nodes, and routers if there are some
-	recorder *checker.Recorder
-	heard    func(status int) // is told of each answer; may be nil
-	ships    bool
-	done     atomic.Int64 // final answers
-	over     atomic.Bool
-	ended    chan struct{} // closed when it is over
-	once     sync.Once
-	clients  sync.WaitGroup
-	sale     atomic.Int64 // the present one
+	t                 *testing.T
+	seed              uint64
+	buyerCount        int
+	nodes             []*process
+	targets           []*process // that clients ask: the nodes, and routers if there are some
+	recorder          *checker.Recorder
+	onResponse        func(status int) // is told of each answer; may be nil
+	supportsShipments bool
+	completedCalls    atomic.Int64 // final answers
+	stopping          atomic.Bool
+	stopped           chan struct{} // closed when it is over
+	closeStopped      sync.Once
+	clients           sync.WaitGroup
+	currentSale       atomic.Int64 // the present one
 
-	// selling is read-locked during each request. A test locks it to hold the clients back.
-	selling sync.RWMutex
+	// requestGate is read-locked during each request. A test locks it to hold the clients back.
+	requestGate sync.RWMutex
 
-	mu     sync.Mutex
-	recent map[string]time.Time // reservations by when a client last had an answer about them
+	mu             sync.Mutex
+	lastResponseAt map[string]time.Time // reservations by when a client last had an answer about them
 }
 
 // newCampaign creates the SKUs. Its cleanup stops the clients before the nodes. ships is false if one of these has
 // a version that does not know shipments and counts.
-func newCampaign(t *testing.T, seed uint64, nodes []*process, ships bool) *campaign {
+func newCampaign(t *testing.T, seed uint64, nodes []*process, supportsShipments bool) *campaign {
 	t.Helper()
-	c := &campaign{t: t, seed: seed, buyers: campaignClients, nodes: nodes, doors: nodes, recorder: checker.NewRecorder(), recent: map[string]time.Time{}, ended: make(chan struct{}), ships: ships}
+	c := &campaign{t: t, seed: seed, buyerCount: campaignClients, nodes: nodes, targets: nodes, recorder: checker.NewRecorder(), lastResponseAt: map[string]time.Time{}, stopped: make(chan struct{}), supportsShipments: supportsShipments}
 	t.Cleanup(c.stop)
-	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+plenty, "", map[string]any{"on_hand": plentyStock, "default_ttl_seconds": 86_400})
-	c.open(0)
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+plentifulSKU, "", map[string]any{"on_hand": plentifulStock, "default_ttl_seconds": 86_400})
+	c.openSale(0)
 	return c
 }
 
-// skusOf are those of a sale.
-func skusOf(sale int64) (long, brief string) {
+// saleSKUs are those of a sale.
+func saleSKUs(sale int64) (long, brief string) {
 	return fmt.Sprintf("long-%d", sale), fmt.Sprintf("brief-%d", sale)
 }
 
-// open begins a sale.
-func (c *campaign) open(sale int64) {
-	long, brief := skusOf(sale)
-	for sku, hold := range map[string]int{long: 86_400, brief: int(briefHold.Seconds())} {
-		body := map[string]any{"on_hand": saleStock, "default_ttl_seconds": hold, "max_ttl_seconds": 86_400}
-		a, err := insist(c.nodes, int(sale), 2*clitest.Timeout, func(p *process) (apitest.Response, error) {
+// openSale begins a sale.
+func (c *campaign) openSale(sale int64) {
+	long, brief := saleSKUs(sale)
+	for sku, ttl := range map[string]int{long: 86_400, brief: int(briefTTL.Seconds())} {
+		body := map[string]any{"on_hand": saleStock, "default_ttl_seconds": ttl, "max_ttl_seconds": 86_400}
+		resp, err := sendWithRetries(c.nodes, int(sale), 2*clitest.Timeout, func(p *process) (apitest.Response, error) {
 			return apitest.Call(http.MethodPut, p.Ops, "/v1/skus/"+sku, "", body)
 		})
 		// It exists if an earlier attempt with unknown outcome was applied.
-		if err != nil || a.Status >= http.StatusBadRequest && !strings.Contains(string(a.Body), "sku-exists") {
-			c.t.Errorf("make %s: %d %s %v", sku, a.Status, a.Body, err)
+		if err != nil || resp.Status >= http.StatusBadRequest && !strings.Contains(string(resp.Body), "sku-exists") {
+			c.t.Errorf("make %s: %d %s %v", sku, resp.Status, resp.Body, err)
 		}
-		if !c.ships {
+		if !c.supportsShipments {
 			continue
 		}
 		// Without this the SKU can't be counted.
-		a, err = insist(c.nodes, int(sale), 2*clitest.Timeout, func(p *process) (apitest.Response, error) {
+		resp, err = sendWithRetries(c.nodes, int(sale), 2*clitest.Timeout, func(p *process) (apitest.Response, error) {
 			return apitest.Call(http.MethodPost, p.Ops, "/v1/skus/"+sku+"/ship", "", map[string]any{"sold_before": "1999-12-31T00:00:00Z"})
 		})
-		if err != nil || a.Status != http.StatusOK {
-			c.t.Errorf("ship %s: %d %s %v", sku, a.Status, a.Body, err)
+		if err != nil || resp.Status != http.StatusOK {
+			c.t.Errorf("ship %s: %d %s %v", sku, resp.Status, resp.Body, err)
 		}
 	}
-	c.sale.Store(sale)
+	c.currentSale.Store(sale)
 }
 
-// openAll begins one sale after the other.
-func (c *campaign) openAll() {
-	next := time.NewTicker(campaignSale)
+// runSales begins one sale after the other.
+func (c *campaign) runSales() {
+	next := time.NewTicker(saleDuration)
 	defer next.Stop()
 	for {
 		select {
 		case <-next.C:
-			c.open(c.sale.Load() + 1)
-		case <-c.ended:
+			c.openSale(c.currentSale.Load() + 1)
+		case <-c.stopped:
 			return
 		}
 	}
@@ -146,14 +146,14 @@ func (c *campaign) openAll() {
 
 // start starts the clients.
 func (c *campaign) start() {
-	c.clients.Go(c.openAll)
-	c.clients.Go(c.restock)
-	for i := range c.buyers {
+	c.clients.Go(c.runSales)
+	c.clients.Go(c.runStockChanges)
+	for i := range c.buyerCount {
 		c.clients.Go(func() {
-			b := &buyer{c: c, number: i, rand: rand.New(rand.NewPCG(c.seed, uint64(i)+1))}
-			for n := 0; !c.over.Load() && !c.t.Failed(); n++ {
-				<-time.After(time.Duration(b.rand.Int64N(int64(campaignPace))))
-				b.buy(fmt.Sprintf("campaign-%d-%d", i, n))
+			b := &campaignBuyer{campaign: c, number: i, rand: rand.New(rand.NewPCG(c.seed, uint64(i)+1))}
+			for n := 0; !c.stopping.Load() && !c.t.Failed(); n++ {
+				<-time.After(time.Duration(b.rand.Int64N(int64(maxOrderPause))))
+				b.placeOrder(fmt.Sprintf("campaign-%d-%d", i, n))
 			}
 		})
 	}
@@ -161,23 +161,23 @@ func (c *campaign) start() {
 
 // stop stops the clients and waits for them.
 func (c *campaign) stop() {
-	c.over.Store(true)
-	c.once.Do(func() { close(c.ended) })
+	c.stopping.Store(true)
+	c.closeStopped.Do(func() { close(c.stopped) })
 	c.clients.Wait()
 }
 
-// buyer is one client.
-type buyer struct {
-	c      *campaign
-	number int
-	rand   *rand.Rand
+// campaignBuyer is one client.
+type campaignBuyer struct {
+	campaign *campaign
+	number   int
+	rand     *rand.Rand
 }
 
-// buy reserves, then confirms or cancels most reservations; some are extended or returned.
+// placeOrder reserves, then confirms or cancels most reservations; some are extended or returned.
 // Most units come back, so that clients compete until the end of the sale.
-func (b *buyer) buy(key string) {
-	long, brief := skusOf(b.c.sale.Load())
-	sku := []string{long, plenty, brief}[b.rand.IntN(3)]
+func (b *campaignBuyer) placeOrder(key string) {
+	long, brief := saleSKUs(b.campaign.currentSale.Load())
+	sku := []string{long, plentifulSKU, brief}[b.rand.IntN(3)]
 	call := checker.Call{Client: b.number, Kind: checker.Reserve, Key: key, SKU: sku, Units: 1 + b.rand.IntN(3)}
 	body := map[string]any{"sku": sku, "quantity": call.Units}
 	got := b.reserve(call, body)
@@ -185,13 +185,13 @@ func (b *buyer) buy(key string) {
 		return
 	}
 	action := [...]checker.Kind{checker.Confirm, checker.Cancel, ""}[b.rand.IntN(3)]
-	if sku != plenty && action == checker.Confirm && b.rand.IntN(20) > 2 || sku == long && action == "" {
+	if sku != plentifulSKU && action == checker.Confirm && b.rand.IntN(20) > 2 || sku == long && action == "" {
 		action = checker.Cancel
 	}
 	call.ID = got.ID
 	wait := time.Duration(0)
 	if sku == brief {
-		wait = briefHold
+		wait = briefTTL
 	}
 	if b.rand.IntN(8) == 0 {
 		wait *= 2 // to see it after it has expired
@@ -201,36 +201,36 @@ func (b *buyer) buy(key string) {
 	if action == "" {
 		return
 	}
-	done := b.act(call, action, nil, false)
+	done := b.sendAction(call, action, nil, false)
 	if action != checker.Confirm || done.Outcome != checker.Sold {
 		return
 	}
-	if b.c.ships && b.rand.IntN(2) == 0 {
-		b.act(call, checker.Ship, nil, b.rand.IntN(4) == 0)
+	if b.campaign.supportsShipments && b.rand.IntN(2) == 0 {
+		b.sendAction(call, checker.Ship, nil, b.rand.IntN(4) == 0)
 	}
 	if b.rand.IntN(3) == 0 {
-		b.takeBack(call)
+		b.returnUnits(call)
 	}
 }
 
 // reserve sends a reservation, sometimes to two nodes at once.
-func (b *buyer) reserve(call checker.Call, body any) checker.Answer {
-	first, twice := b.rand.IntN(len(b.c.doors)), b.rand.IntN(10) == 0
+func (b *campaignBuyer) reserve(call checker.Call, body any) checker.Answer {
+	first, twice := b.rand.IntN(len(b.campaign.targets)), b.rand.IntN(10) == 0
 	var again sync.WaitGroup
 	if twice {
-		again.Go(func() { b.c.insist(first+1, call, "/v1/reservations", body) })
+		again.Go(func() { b.campaign.sendWithRetries(first+1, call, "/v1/reservations", body) })
 	}
-	got := b.c.insist(first, call, "/v1/reservations", body)
+	got := b.campaign.sendWithRetries(first, call, "/v1/reservations", body)
 	again.Wait()
 	return got
 }
 
-// insist sends a request to one node after the other until it has a final answer. Each
+// sendWithRetries sends a request to one node after the other until it has a final answer. Each
 // attempt is a call in the history.
-func (c *campaign) insist(first int, call checker.Call, path string, body any) (got checker.Answer) {
-	c.selling.RLock()
-	defer c.selling.RUnlock()
-	_, err := insist(c.doors, first, 2*clitest.Timeout, func(p *process) (apitest.Response, error) {
+func (c *campaign) sendWithRetries(first int, call checker.Call, path string, body any) (got checker.Answer) {
+	c.requestGate.RLock()
+	defer c.requestGate.RUnlock()
+	_, err := sendWithRetries(c.targets, first, 2*clitest.Timeout, func(p *process) (apitest.Response, error) {
 		call.Server = p.id
 		attempt := c.recorder.Begin(call)
 		addr, key := p.HTTP, call.Op
@@ -240,35 +240,35 @@ func (c *campaign) insist(first int, call checker.Call, path string, body any) (
 		case checker.Restock, checker.Adjust, checker.Count:
 			addr, key = p.Ops, call.Key
 		}
-		a, err := c.send(addr, path, key, body)
-		got = checker.ParseAnswer(call.Kind, a.Status, a.Body)
+		resp, err := c.send(addr, path, key, body)
+		got = checker.ParseAnswer(call.Kind, resp.Status, resp.Body)
 		attempt.End(got)
-		if c.heard != nil && err == nil {
-			c.heard(a.Status)
+		if c.onResponse != nil && err == nil {
+			c.onResponse(resp.Status)
 		}
-		return a, err
+		return resp, err
 	})
 	switch {
-	case got.Code == belowReserved && err == nil: // a valid refusal
+	case got.Code == codeBelowReserved && err == nil: // a valid refusal
 	case err != nil || got.Outcome == checker.Refused || got.Outcome == checker.Unknown || got.Outcome == checker.Odd:
 		c.t.Errorf("client %d, %s of %s: %s %s %v", call.Client, call.Kind, call.Key, got.Outcome, got.Code, err)
 	case got.ID != "":
 		c.mu.Lock()
-		c.recent[got.ID] = time.Now()
+		c.lastResponseAt[got.ID] = time.Now()
 		c.mu.Unlock()
 	}
-	c.done.Add(1)
+	c.completedCalls.Add(1)
 	return got
 }
 
 // send sends one request. Without an answer the status is 0, or 503 if no connection was
 // made and so nothing was sent.
 func (c *campaign) send(addr, path, key string, body any) (apitest.Response, error) {
-	a, err := apitest.Call(http.MethodPost, addr, path, key, body)
+	resp, err := apitest.Call(http.MethodPost, addr, path, key, body)
 	if err == nil {
-		return a, nil
+		return resp, nil
 	}
-	<-time.After(campaignPace / 4)
+	<-time.After(maxOrderPause / 4)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return apitest.Response{Status: http.StatusServiceUnavailable}, err
 	}
@@ -278,49 +278,49 @@ func (c *campaign) send(addr, path, key string, body any) (apitest.Response, err
 // campaignRules are the limits that a history is checked with.
 func campaignRules(calls []checker.Call) checker.Rules {
 	r := checker.Rules{
-		Stock: map[string]int{plenty: plentyStock}, Slack: campaignSlack, Late: campaignLate, Stale: campaignStale,
+		Stock: map[string]int{plentifulSKU: plentifulStock}, Slack: maxLogTimeLead, Late: maxLogTimeLag, Stale: maxRejectionStaleness,
 		Retake: true,
 	}
 	for _, c := range calls {
 		r.Stock[c.SKU] = campaignStock(c.SKU)
 	}
-	r.Patience = min(campaignOrder, campaignOrders/time.Duration(len(r.Stock)))
+	r.Patience = min(linearizationTimeoutPerSKU, linearizationTimeoutTotal/time.Duration(len(r.Stock)))
 	return r
 }
 
 // verify checks the recorded answers against the final state of the cluster. healed has the
 // end of each fault.
 func (c *campaign) verify(healed []time.Time) {
-	final := c.look()
+	final := c.readFinalState()
 	calls := c.recorder.Calls()
 	report := checker.Check(calls, campaignRules(calls), &final)
-	showReport(c.t, report)
+	failOnViolations(c.t, report)
 	since := make([]time.Duration, len(healed))
 	for i, at := range healed {
 		since[i] = c.recorder.Since(at)
 	}
-	for _, at := range checker.Progress(calls, since, chaosProgress) {
-		c.t.Errorf("nothing succeeded within %v after %v, when a fault had gone", chaosProgress, at)
+	for _, at := range checker.Progress(calls, since, progressTimeout) {
+		c.t.Errorf("nothing succeeded within %v after %v, when a fault had gone", progressTimeout, at)
 	}
-	c.contested(calls)
-	c.busy(report)
+	c.checkContention(calls)
+	c.checkCallCoverage(report)
 	if c.t.Failed() {
-		c.keep(calls, report)
+		c.saveHistory(calls, report)
 	}
 }
 
-// contested fails a campaign without competition: sales that sold nothing, or served
+// checkContention fails a campaign without competition: sales that sold nothing, or served
 // everybody, test little.
-func (c *campaign) contested(calls []checker.Call) {
+func (c *campaign) checkContention(calls []checker.Call) {
 	late := map[checker.Outcome]int{}
 	from := calls[len(calls)-1].Begin * 2 / 3 // by time: a node that starts refuses hundreds of calls a second
 	for _, call := range calls {
-		if call.Begin > from && call.SKU != plenty {
+		if call.Begin > from && call.SKU != plentifulSKU {
 			late[call.Outcome]++
 		}
 	}
 	c.t.Logf("in the last third, without the SKU of which there is plenty: %v", late)
-	if len(calls) < fewCalls {
+	if len(calls) < minCallsForContention {
 		c.t.Logf("only %d calls: this machine does much else", len(calls))
 		return
 	}
@@ -329,8 +329,8 @@ func (c *campaign) contested(calls []checker.Call) {
 	}
 }
 
-// showReport fails the test if there are violations.
-func showReport(t *testing.T, report checker.Report) {
+// failOnViolations fails the test if there are violations.
+func failOnViolations(t *testing.T, report checker.Report) {
 	t.Helper()
 	t.Log(report)
 	for _, v := range report.Violations[:min(len(report.Violations), 20)] {
@@ -338,65 +338,65 @@ func showReport(t *testing.T, report checker.Report) {
 	}
 }
 
-// look reads the final state of the cluster.
-func (c *campaign) look() checker.Final {
+// readFinalState reads the final state of the cluster.
+func (c *campaign) readFinalState() checker.Final {
 	final := checker.Final{Status: map[string]checker.Outcome{}, Has: map[string]int{}, Taken: map[string]int{}, OnHand: map[string]int{}}
-	<-time.After(3 * briefHold) // short holds have ended, extended ones too
+	<-time.After(3 * briefTTL) // short holds have ended, extended ones too
 	final.At = c.recorder.Since(time.Now())
-	for id, at := range c.recent {
-		if time.Since(at) > campaignRecent {
+	for id, at := range c.lastResponseAt {
+		if time.Since(at) > maxVerifiedAge {
 			continue
 		}
-		a, err := insist(c.nodes, 0, clitest.Timeout, func(p *process) (apitest.Response, error) {
+		resp, err := sendWithRetries(c.nodes, 0, clitest.Timeout, func(p *process) (apitest.Response, error) {
 			return apitest.Call(http.MethodGet, p.HTTP, "/v1/reservations/"+id, "", nil)
 		})
 		if err != nil {
 			c.t.Errorf("read %s: %v", id, err)
 		}
-		got := checker.ParseAnswer(checker.Read, a.Status, a.Body)
+		got := checker.ParseAnswer(checker.Read, resp.Status, resp.Body)
 		final.Status[id], final.Has[id] = got.Outcome, got.Has
 	}
-	agree(c.t, c.nodes)
-	skus := []string{plenty}
-	for sale := range c.sale.Load() + 1 {
-		long, brief := skusOf(sale)
+	checkReplicasAgree(c.t, c.nodes)
+	skus := []string{plentifulSKU}
+	for sale := range c.currentSale.Load() + 1 {
+		long, brief := saleSKUs(sale)
 		skus = append(skus, long, brief)
 	}
 	for _, sku := range skus {
-		got := audit(c.t, c.nodes[0].addresses, sku)
+		got := reconcileStock(c.t, c.nodes[0].addresses, sku)
 		final.Taken[sku], final.OnHand[sku] = int(got.Reserved+got.Committed), int(got.OnHand)
 	}
 	return final
 }
 
-// keep writes the history of a failed campaign, and a drawing of the key of the first
+// saveHistory writes the history of a failed campaign, and a drawing of the key of the first
 // violation.
-func (c *campaign) keep(calls []checker.Call, report checker.Report) {
+func (c *campaign) saveHistory(calls []checker.Call, report checker.Report) {
 	name := filepath.Join(historyDir, fmt.Sprintf("history-%d.jsonl", c.seed))
-	err := writeTo(name, func(w io.Writer) error { return checker.Write(w, calls) })
+	err := writeFile(name, func(w io.Writer) error { return checker.Write(w, calls) })
 	c.t.Logf("the history is in %s (%v); again: %s=%s go test -count=1 -run '^TestKeptHistory$' -v ./tests/e2e", name, err, historyFileEnv, name)
 	for _, v := range report.Violations {
 		if len(v.Calls) > 0 {
-			c.t.Log(drawKey(calls, v.Calls[0].Key))
+			c.t.Log(drawKeyHistory(calls, v.Calls[0].Key))
 			return
 		}
 	}
 }
 
-// drawKey draws the calls of one key, and says where.
-func drawKey(calls []checker.Call, key string) string {
-	var of []checker.Call
+// drawKeyHistory draws the calls of one key, and says where.
+func drawKeyHistory(calls []checker.Call, key string) string {
+	var keyCalls []checker.Call
 	for _, call := range calls {
 		if call.Key == key {
-			of = append(of, call)
+			keyCalls = append(keyCalls, call)
 		}
 	}
 	name := filepath.Join(historyDir, "history-"+key+".html")
-	err := writeTo(name, func(w io.Writer) error { return checker.Draw(w, of, campaignRules(calls)) })
+	err := writeFile(name, func(w io.Writer) error { return checker.Draw(w, keyCalls, campaignRules(calls)) })
 	return fmt.Sprintf("key %s is drawn in %s (%v)", key, name, err)
 }
 
-func writeTo(name string, write func(io.Writer) error) error {
+func writeFile(name string, write func(io.Writer) error) error {
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return err
 	}
@@ -407,9 +407,9 @@ func writeTo(name string, write func(io.Writer) error) error {
 	return errors.Join(write(f), f.Close())
 }
 
-// TestKeptHistory checks a kept history again, without the cluster's final state: after a
+// TestSavedHistory checks a kept history again, without the cluster's final state: after a
 // change of the checker, or to draw a key.
-func TestKeptHistory(t *testing.T) {
+func TestSavedHistory(t *testing.T) {
 	name := os.Getenv(historyFileEnv)
 	if name == "" {
 		name = "testdata/history.jsonl" // of a short run without faults
@@ -424,11 +424,11 @@ func TestKeptHistory(t *testing.T) {
 		t.Fatalf("%s: %v", name, err)
 	}
 	report := checker.Check(calls, campaignRules(calls), nil)
-	showReport(t, report)
+	failOnViolations(t, report)
 	if report.Calls == 0 || report.Keys == 0 {
 		t.Errorf("%s has no calls", name)
 	}
 	if key := os.Getenv(historyKeyEnv); key != "" {
-		t.Log(drawKey(calls, key))
+		t.Log(drawKeyHistory(calls, key))
 	}
 }

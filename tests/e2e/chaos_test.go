@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	chaosMinutes = 0.5             // make chaos asks for more
-	chaosPause   = 2 * time.Second // between two faults, at most
+	defaultChaosMinutes = 0.5             // make chaos asks for more
+	maxFaultPause       = 2 * time.Second // between two faults, at most
 
-	// chaosProgress limits the time from the end of a fault until every shard works again.
-	chaosProgress = 10 * time.Second
+	// progressTimeout limits the time from the end of a fault until every shard works again.
+	progressTimeout = 10 * time.Second
 
 	// The name does not start with STOCKADE_, because a node takes such variables for its settings.
 	chaosMinutesEnv = "CHAOS_MINUTES"
@@ -27,101 +27,101 @@ const (
 // paused and restarted at random. Clients retry every request until its outcome is known.
 // In the end their answers must match the state of the cluster, to the unit.
 func TestChaos(t *testing.T) {
-	seed, lasts := chaosRun(t)
+	seed, duration := chaosSettings(t)
 	nodes := sharedNodes(t)
-	c := &chaos{t: t, seed: seed, nodes: nodes, campaign: newCampaign(t, seed, nodes, true)}
-	c.run(lasts)
+	c := &chaosTest{t: t, seed: seed, nodes: nodes, campaign: newCampaign(t, seed, nodes, true)}
+	c.run(duration)
 	c.verify()
 }
 
-func chaosRun(t *testing.T) (seed uint64, lasts time.Duration) {
+func chaosSettings(t *testing.T) (seed uint64, duration time.Duration) {
 	t.Helper()
 	seed = chooseSeed(t)
-	minutes := numberFrom(t, chaosMinutesEnv, chaosMinutes)
+	minutes := numberFromEnv(t, chaosMinutesEnv, defaultChaosMinutes)
 	t.Logf("again: %s=%d %s=%v go test -count=1 -run '^%s$' ./tests/e2e", testseed.Env, seed, chaosMinutesEnv, minutes, t.Name())
 	return seed, time.Duration(minutes * float64(time.Minute))
 }
 
-// chaos is one run. Faults are made by one goroutine.
-type chaos struct {
-	t        *testing.T
-	seed     uint64
-	nodes    []*process
-	campaign *campaign
-	healed   []time.Time // when each fault had gone
-	shards   works
+// chaosTest is one run. Faults are made by one goroutine.
+type chaosTest struct {
+	t             *testing.T
+	seed          uint64
+	nodes         []*process
+	campaign      *campaign
+	healedAt      []time.Time // when each fault had gone
+	shardProgress shardProgressTracker
 }
 
 // run makes one fault after the other.
-func (c *chaos) run(lasts time.Duration) {
+func (c *chaosTest) run(duration time.Duration) {
 	c.campaign.start()
 	r := rand.New(rand.NewPCG(c.seed, 0))
 	faults := map[string]int{}
 	var longest time.Duration
-	for end := time.Now().Add(lasts); time.Now().Before(end) && !c.t.Failed(); {
-		_, _ = c.shards.look(c.nodes) // commands applied so far do not count as progress
-		faults[c.killOrStop(r)]++
-		longest = max(longest, c.progress(chaosProgress))
-		<-time.After(time.Duration(r.Int64N(int64(chaosPause))))
+	for end := time.Now().Add(duration); time.Now().Before(end) && !c.t.Failed(); {
+		_, _ = c.shardProgress.readApplied(c.nodes) // commands applied so far do not count as progress
+		faults[c.injectProcessFault(r)]++
+		longest = max(longest, c.waitForProgress(progressTimeout))
+		<-time.After(time.Duration(r.Int64N(int64(maxFaultPause))))
 	}
 	c.campaign.stop()
 	c.t.Logf("%d answers that stand; faults: %v; longest from the end of a fault until every shard worked: %v",
-		c.campaign.done.Load(), faults, longest)
+		c.campaign.completedCalls.Load(), faults, longest)
 }
 
-// killOrStop makes a random fault, ends it, and returns its name.
-func (c *chaos) killOrStop(r *rand.Rand) string {
-	hit := make([]*process, 0, len(c.nodes))
+// injectProcessFault makes a random fault, ends it, and returns its name.
+func (c *chaosTest) injectProcessFault(r *rand.Rand) string {
+	victims := make([]*process, 0, len(c.nodes))
 	for _, i := range r.Perm(len(c.nodes))[:1+r.IntN(len(c.nodes))] {
-		hit = append(hit, c.nodes[i])
+		victims = append(victims, c.nodes[i])
 	}
 	switch r.IntN(4) {
 	case 0:
-		c.signal(hit, syscall.SIGSTOP)
+		c.signalAll(victims, syscall.SIGSTOP)
 		<-time.After(time.Duration(r.Int64N(int64(4 * time.Second))))
-		c.signal(hit, syscall.SIGCONT)
-		return "stopped " + strconv.Itoa(len(hit))
+		c.signalAll(victims, syscall.SIGCONT)
+		return "stopped " + strconv.Itoa(len(victims))
 	case 1:
-		c.signal(hit, syscall.SIGTERM)
-		for _, p := range hit {
+		c.signalAll(victims, syscall.SIGTERM)
+		for _, p := range victims {
 			if code := p.wait(c.t); code != 0 {
 				c.t.Errorf("%s ended with %d", p.id, code)
 			}
 		}
-		startAll(c.t, hit)
-		return "terminated " + strconv.Itoa(len(hit))
+		startAll(c.t, victims)
+		return "terminated " + strconv.Itoa(len(victims))
 	default:
-		for _, p := range hit {
+		for _, p := range victims {
 			p.kill(c.t)
 		}
 		<-time.After(time.Duration(r.Int64N(int64(2 * time.Second))))
-		startAll(c.t, hit)
-		return "killed " + strconv.Itoa(len(hit))
+		startAll(c.t, victims)
+		return "killed " + strconv.Itoa(len(victims))
 	}
 }
 
-func (c *chaos) signal(hit []*process, s syscall.Signal) {
-	for _, p := range hit {
+func (c *chaosTest) signalAll(victims []*process, s syscall.Signal) {
+	for _, p := range victims {
 		p.signal(c.t, s)
 	}
 }
 
-// progress waits until a request succeeds and every shard has applied commands. No node may
+// waitForProgress waits until a request succeeds and every shard has applied commands. No node may
 // have stopped itself.
-func (c *chaos) progress(limit time.Duration) time.Duration {
+func (c *chaosTest) waitForProgress(limit time.Duration) time.Duration {
 	c.t.Helper()
 	began := time.Now()
-	c.healed = append(c.healed, began)
-	before := c.campaign.done.Load()
-	c.shards.begin()
+	c.healedAt = append(c.healedAt, began)
+	before := c.campaign.completedCalls.Load()
+	c.shardProgress.resetBaseline()
 	await.Eventually(c.t, "operations succeed in every shard", limit, func() error {
 		for _, p := range c.nodes {
-			if !p.running() {
+			if !p.isRunning() {
 				c.t.Fatalf("%s ended itself:\n%s", p.id, p.logTail())
 			}
 		}
-		err := c.shards.goOn(c.nodes)
-		if c.campaign.done.Load() == before {
+		err := c.shardProgress.checkProgress(c.nodes)
+		if c.campaign.completedCalls.Load() == before {
 			return errors.Join(errors.New("no operation has succeeded"), err)
 		}
 		return err
@@ -131,10 +131,10 @@ func (c *chaos) progress(limit time.Duration) time.Duration {
 
 // verify kills all nodes once more, and checks the clients' answers against the state of
 // the cluster.
-func (c *chaos) verify() {
+func (c *chaosTest) verify() {
 	for _, p := range c.nodes {
 		p.kill(c.t)
 	}
 	startAll(c.t, c.nodes)
-	c.campaign.verify(c.healed)
+	c.campaign.verify(c.healedAt)
 }

@@ -27,35 +27,35 @@ import (
 // clientsDir is the directory of the client libraries.
 const clientsDir = "../../router/client"
 
-// clientRuns make calls with the clients: with packages that are installed in an empty folder, but for Go.
-var clientRuns = map[string]func(*testing.T, []conformanceCall) []outcome{
-	"go":         runGo,
-	"typescript": packaged("npm install --no-audit --no-fund $PACKAGES/stockade-npm-*.tgz", "node run.mjs"),
-	"python":     packaged(installPython, "python/bin/python run.py"),
-	"asyncio":    packaged(installPython, "python/bin/python run.py async"),
-	"php": packaged("composer init --name shop/shop && composer config repositories.packagist.org false && "+
+// clientRunners make calls with the clients: with packages that are installed in an empty folder, but for Go.
+var clientRunners = map[string]func(*testing.T, []conformanceCall) []callOutcome{
+	"go":         runGoClient,
+	"typescript": packagedClientRunner("npm install --no-audit --no-fund $PACKAGES/stockade-npm-*.tgz", "node run.mjs"),
+	"python":     packagedClientRunner(installPython, "python/bin/python run.py"),
+	"asyncio":    packagedClientRunner(installPython, "python/bin/python run.py async"),
+	"php": packagedClientRunner("composer init --name shop/shop && composer config repositories.packagist.org false && "+
 		"composer config repositories.stockade artifact $PACKAGES && composer require stockade/stockade", "php run.php"),
 }
 
 const installPython = "python3 -m venv python && python/bin/pip install --quiet --no-index $PACKAGES/stockade-*.whl"
 
-// samples are the programs in the README of a client, by the word that begins them there.
-var samples = map[string]struct{ word, file, run string }{
+// readmeSamples are the programs in the README of a client, by the word that begins them there.
+var readmeSamples = map[string]struct{ word, file, run string }{
 	"typescript": {word: "js", file: "sample.mjs", run: "node sample.mjs"},
 	"python":     {word: "python", file: "sample.py", run: "python/bin/python sample.py"},
 	"php":        {word: "php", file: "sample.php", run: "php sample.php"},
 }
 
-// packaged installs a package of a client, runs the samples of its README, and has it make calls.
-func packaged(install, program string) func(*testing.T, []conformanceCall) []outcome {
-	return func(t *testing.T, calls []conformanceCall) (outcomes []outcome) {
+// packagedClientRunner installs a package of a client, runs the samples of its README, and has it make calls.
+func packagedClientRunner(install, program string) func(*testing.T, []conformanceCall) []callOutcome {
+	return func(t *testing.T, calls []conformanceCall) (outcomes []callOutcome) {
 		needClients(t)
-		f := folder{t: t, dir: t.TempDir(), env: []string{"PACKAGES=" + clientPackages(t), "COMPOSER_ALLOW_SUPERUSER=1"}}
+		f := shellDir{t: t, dir: t.TempDir(), env: []string{"PACKAGES=" + clientPackages(t), "COMPOSER_ALLOW_SUPERUSER=1"}}
 		if err := os.CopyFS(f.dir, os.DirFS(filepath.Join(clientsDir, "conformance"))); err != nil {
 			t.Fatal(err)
 		}
 		f.run(install, nil)
-		f.samples(filepath.Base(t.Name()))
+		f.runReadmeSamples(filepath.Base(t.Name()))
 		input, err := json.Marshal(calls)
 		if err != nil {
 			t.Fatal(err)
@@ -68,15 +68,15 @@ func packaged(install, program string) func(*testing.T, []conformanceCall) []out
 	}
 }
 
-// folder is where somebody uses a client.
-type folder struct {
+// shellDir is where somebody uses a client.
+type shellDir struct {
 	t   *testing.T
 	dir string
 	env []string
 }
 
 // run gives what a command prints.
-func (f *folder) run(command string, input []byte) []byte {
+func (f *shellDir) run(command string, input []byte) []byte {
 	f.t.Helper()
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(f.t.Context(), "sh", "-ec", command)
@@ -88,15 +88,15 @@ func (f *folder) run(command string, input []byte) []byte {
 	return out
 }
 
-func (f *folder) samples(of string) {
-	s, has := samples[of]
-	if !has {
+func (f *shellDir) runReadmeSamples(language string) {
+	s, ok := readmeSamples[language]
+	if !ok {
 		return
 	}
-	node, sku, order := shared.nodes[0], "demo-"+of, "order-of-"+of
+	node, sku, order := shared.nodes[0], "demo-"+language, "order-of-"+language
 	apitest.MustCall(f.t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 10})
-	said := ""
-	for i, text := range strings.Split(testfile.Read(f.t, filepath.Join(clientsDir, of, "README.md")), "```"+s.word+"\n") {
+	output := ""
+	for i, text := range strings.Split(testfile.Read(f.t, filepath.Join(clientsDir, language, "README.md")), "```"+s.word+"\n") {
 		if i == 0 {
 			continue
 		}
@@ -105,10 +105,10 @@ func (f *folder) samples(of string) {
 		if err := os.WriteFile(filepath.Join(f.dir, s.file), []byte(text), 0o600); err != nil {
 			f.t.Fatal(err)
 		}
-		said += string(f.run(s.run, nil))
+		output += string(f.run(s.run, nil))
 	}
-	if !regexp.MustCompile("^confirmed\n" + order + "-checkout-1 is confirmed\nreservation\\..*\n$").MatchString(said) {
-		f.t.Errorf("the samples print %s", said)
+	if !regexp.MustCompile("^confirmed\n" + order + "-checkout-1 is confirmed\nreservation\\..*\n$").MatchString(output) {
+		f.t.Errorf("the samples print %s", output)
 	}
 }
 
@@ -136,16 +136,16 @@ func clientPackages(t *testing.T) string {
 	return dir
 }
 
-// runGo makes calls with the Go client.
-func runGo(t *testing.T, calls []conformanceCall) (outcomes []outcome) {
+// runGoClient makes calls with the Go client.
+func runGoClient(t *testing.T, calls []conformanceCall) (outcomes []callOutcome) {
 	id := ""
 	for _, call := range calls {
-		answer, err := goCall(t, &call, &id)
-		if errors.Is(err, errMissing) {
-			outcomes = append(outcomes, outcome{Missing: true})
+		response, err := callGoClient(t, &call, &id)
+		if errors.Is(err, errUnsupportedCall) {
+			outcomes = append(outcomes, callOutcome{Unsupported: true})
 			continue
 		}
-		o := outcome{}
+		o := callOutcome{}
 		if e := (*client.Error)(nil); errors.As(err, &e) {
 			failed := map[string]any{"unknown": e.Unknown, "key": e.Key, "message": e.Error(), "has_request_id": e.RequestID != ""}
 			if e.Problem != nil {
@@ -155,22 +155,22 @@ func runGo(t *testing.T, calls []conformanceCall) (outcomes []outcome) {
 		} else if err != nil {
 			o.Error = map[string]any{"message": err.Error()}
 		} else {
-			o.Answer = asJSON(t, answer)
+			o.Response = toGenericJSON(t, response)
 		}
 		outcomes = append(outcomes, o)
 	}
 	return outcomes
 }
 
-var errMissing = errors.New("the Go client does not have this")
+var errUnsupportedCall = errors.New("the Go client does not have this")
 
-func goCall(t *testing.T, call *conformanceCall, id *string) (answer any, err error) {
+func callGoClient(t *testing.T, call *conformanceCall, id *string) (response any, err error) {
 	c, err := client.New(client.Config{Nodes: call.Nodes, FixedNodes: true, Timeout: time.Duration(call.Seconds * float64(time.Second))})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	var with struct {
+	var args struct {
 		api.ReserveRequest
 		ID, Key, After string
 		IfMatch        string   `json:"if_match"`
@@ -186,45 +186,45 @@ func goCall(t *testing.T, call *conformanceCall, id *string) (answer any, err er
 	}
 	text, err := json.Marshal(call.With)
 	if err == nil {
-		err = json.Unmarshal(text, &with)
+		err = json.Unmarshal(text, &args)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	if with.ID == "$id" {
-		with.ID = *id
+	if args.ID == "$id" {
+		args.ID = *id
 	}
 	var r *api.Reservation
 	switch call.Call {
 	case "reserve":
-		r, err = reserveConcurrently(t, c, call.Concurrent, with.Key, with.ReserveRequest)
+		r, err = reserveConcurrently(t, c, call.Concurrent, args.Key, args.ReserveRequest)
 	case "confirm":
-		revision, _ := strconv.ParseInt(strings.Trim(with.IfMatch, `"`), 10, 64) // 0: any
-		r, err = c.ConfirmRevision(t.Context(), with.ID, revision, with.Lines...)
+		revision, _ := strconv.ParseInt(strings.Trim(args.IfMatch, `"`), 10, 64) // 0: any
+		r, err = c.ConfirmRevision(t.Context(), args.ID, revision, args.Lines...)
 	case "cancel_key":
-		r, err = c.CancelKey(t.Context(), with.IdempotencyKey, with.BuyerID)
+		r, err = c.CancelKey(t.Context(), args.IdempotencyKey, args.BuyerID)
 	case "cancel":
-		r, err = c.Cancel(t.Context(), with.ID)
+		r, err = c.Cancel(t.Context(), args.ID)
 	case "extend":
-		r, err = c.Extend(t.Context(), with.ID, time.Duration(with.TTLSeconds)*time.Second)
+		r, err = c.Extend(t.Context(), args.ID, time.Duration(args.TTLSeconds)*time.Second)
 	case "change":
-		r, err = c.Change(t.Context(), with.Key, with.ID, 0, api.ChangeRequest{Lines: with.Lines, BuyerID: with.BuyerID})
+		r, err = c.Change(t.Context(), args.Key, args.ID, 0, api.ChangeRequest{Lines: args.Lines, BuyerID: args.BuyerID})
 	case "ship":
-		r, err = c.ShipAs(t.Context(), with.Key, with.ID, api.ShipRequest{Lines: with.Lines, HappenedAt: with.HappenedAt})
+		r, err = c.ShipAs(t.Context(), args.Key, args.ID, api.ShipRequest{Lines: args.Lines, HappenedAt: args.HappenedAt})
 	case "return":
-		r, err = c.ReturnAs(t.Context(), with.Key, with.ID, api.ReturnRequest{Lines: with.Lines, HappenedAt: with.HappenedAt})
+		r, err = c.ReturnAs(t.Context(), args.Key, args.ID, api.ReturnRequest{Lines: args.Lines, HappenedAt: args.HappenedAt})
 	case "get_reservation":
-		r, err = c.Reservation(t.Context(), with.ID)
+		r, err = c.Reservation(t.Context(), args.ID)
 	case "sign_webhook":
 		secret := client.NewWebhookSecret()
-		header, _ := client.SignWebhook(secret, []byte(with.Reference)) // else it is refused
-		return client.WebhookEvent(secret, header, []byte(with.Reference))
+		header, _ := client.SignWebhook(secret, []byte(args.Reference)) // else it is refused
+		return client.WebhookEvent(secret, header, []byte(args.Reference))
 	case "availability":
-		return c.StrongAvailability(t.Context(), with.SKU)
+		return c.StrongAvailability(t.Context(), args.SKU)
 	case "events", "watch":
-		return subjects(t, c, with.After, with.SKU, call.Take)
+		return eventSubjects(t, c, args.After, args.SKU, call.Take)
 	default:
-		return stockCall(t, call, with.SKU, text)
+		return callGoStockClient(t, call, args.SKU, text)
 	}
 	if r != nil {
 		*id = r.ID
@@ -265,14 +265,14 @@ import os, time, stockade
 time.sleep = lambda seconds: None
 print(next(stockade.Stockade(os.environ["NODE"]).watch())["cursor"], end="")
 `
-	f := folder{t: t, dir: filepath.Join(clientsDir, "python"), env: []string{"NODE=" + node.URL}}
+	f := shellDir{t: t, dir: filepath.Join(clientsDir, "python"), env: []string{"NODE=" + node.URL}}
 	if got := string(f.run("python3 -B -", []byte(script))); got != "after" {
 		t.Errorf("the first event has the cursor %q, want %q", got, "after")
 	}
 }
 
-// stockCall makes a call at the ops port.
-func stockCall(t *testing.T, call *conformanceCall, sku string, given []byte) (any, error) {
+// callGoStockClient makes a call at the ops port.
+func callGoStockClient(t *testing.T, call *conformanceCall, sku string, argsJSON []byte) (any, error) {
 	s, err := client.NewStock(client.Config{Nodes: call.Nodes, Timeout: time.Duration(call.Seconds * float64(time.Second))})
 	if err != nil {
 		t.Fatal(err)
@@ -280,29 +280,29 @@ func stockCall(t *testing.T, call *conformanceCall, sku string, given []byte) (a
 	defer s.Close()
 	switch ctx := t.Context(); call.Call {
 	case "restock":
-		return s.Restock(ctx, "", sku, from[api.RestockRequest](t, given))
+		return s.Restock(ctx, "", sku, decodeJSON[api.RestockRequest](t, argsJSON))
 	case "adjust":
-		return s.Adjust(ctx, "", sku, from[api.AdjustRequest](t, given))
+		return s.Adjust(ctx, "", sku, decodeJSON[api.AdjustRequest](t, argsJSON))
 	case "count":
-		return s.Count(ctx, "", sku, from[api.CountRequest](t, given))
+		return s.Count(ctx, "", sku, decodeJSON[api.CountRequest](t, argsJSON))
 	case "move":
-		return s.Move(ctx, "", sku, from[api.MoveRequest](t, given))
+		return s.Move(ctx, "", sku, decodeJSON[api.MoveRequest](t, argsJSON))
 	case "pause":
 		return s.Pause(ctx, "", sku)
 	case "resume":
 		return s.Resume(ctx, "", sku)
 	case "patch_sku":
-		settings := from[map[string]any](t, given)
+		settings := decodeJSON[map[string]any](t, argsJSON)
 		delete(settings, "sku")
 		if _, err := s.Change(ctx, sku, settings); err != nil {
 			return nil, err
 		}
 		return s.SKU(ctx, sku)
 	}
-	return nil, errMissing
+	return nil, errUnsupportedCall
 }
 
-func from[T any](t *testing.T, text []byte) (value T) {
+func decodeJSON[T any](t *testing.T, text []byte) (value T) {
 	t.Helper()
 	if err := json.Unmarshal(text, &value); err != nil {
 		t.Fatal(err)
@@ -310,8 +310,8 @@ func from[T any](t *testing.T, text []byte) (value T) {
 	return value
 }
 
-// subjects are what the first events of a SKU are about. The Go client gets those of all.
-func subjects(t *testing.T, c *client.Client, after, sku string, most int) (all []string, err error) {
+// eventSubjects are what the first events of a SKU are about. The Go client gets those of all.
+func eventSubjects(t *testing.T, c *client.Client, after, sku string, limit int) (all []string, err error) {
 	for e, err := range c.Watch(t.Context(), after) {
 		switch {
 		case err != nil:
@@ -323,15 +323,15 @@ func subjects(t *testing.T, c *client.Client, after, sku string, most int) (all 
 		case e.Data.Reservation != nil && e.Data.Reservation.Lines[0].SKU == sku:
 			all = append(all, e.Data.Reservation.ID)
 		}
-		if len(all) == most {
+		if len(all) == limit {
 			break
 		}
 	}
 	return all, nil
 }
 
-// asJSON is a value as other languages have it.
-func asJSON(t *testing.T, value any) (plain any) {
+// toGenericJSON is a value as other languages have it.
+func toGenericJSON(t *testing.T, value any) (plain any) {
 	t.Helper()
 	text, err := json.Marshal(value)
 	if err == nil {

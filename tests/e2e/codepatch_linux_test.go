@@ -23,8 +23,8 @@ import (
 // machine, and a fault of the program itself. These are written into the memory of processes that a test has started, as
 // debuggers do. The code is for amd64.
 
-// poke replaces code of a process while that stands still. What it returns puts the old code back.
-func poke(t *testing.T, p *process, at uint64, code []byte) (back func()) {
+// patchCode replaces code of a process while that stands still. What it returns puts the old code back.
+func patchCode(t *testing.T, p *process, address uint64, code []byte) (undo func()) {
 	t.Helper()
 	p.signal(t, syscall.SIGSTOP)
 	defer p.signal(t, syscall.SIGCONT)
@@ -34,16 +34,16 @@ func poke(t *testing.T, p *process, at uint64, code []byte) (back func()) {
 	}
 	defer memory.Close()
 	before := make([]byte, len(code))
-	_, errRead := memory.ReadAt(before, int64(at))
-	_, errWrite := memory.WriteAt(code, int64(at))
+	_, errRead := memory.ReadAt(before, int64(address))
+	_, errWrite := memory.WriteAt(code, int64(address))
 	if err := errors.Join(errRead, errWrite); err != nil {
 		t.Fatal(err)
 	}
-	return func() { poke(t, p, at, before) }
+	return func() { patchCode(t, p, address, before) }
 }
 
-// jump is the code that goes on somewhere else.
-func jump(from, to uint64) []byte {
+// jumpInstruction is the code that goes on somewhere else.
+func jumpInstruction(from, to uint64) []byte {
 	const length = 5
 	return binary.LittleEndian.AppendUint32([]byte{0xe9}, uint32(to-from-length))
 }
@@ -62,13 +62,13 @@ func buildBinaryWithFaults(t *testing.T) string {
 	return path
 }
 
-// redirect makes a process call the function named fault, from testdata/faults.go, in place of the function original.
+// redirectFunction makes a process call the function named fault, from testdata/faults.go, in place of the function original.
 // The process must run a binary from buildBinaryWithFaults. The returned function undoes the change.
-func redirect(t *testing.T, p *process, original any, fault string) (back func()) {
+func redirectFunction(t *testing.T, p *process, original any, fault string) (undo func()) {
 	t.Helper()
 	from := functionAddress(t, p.program, runtime.FuncForPC(reflect.ValueOf(original).Pointer()).Name())
 	to := functionAddress(t, p.program, "main."+fault)
-	return poke(t, p, from, jump(from, to))
+	return patchCode(t, p, from, jumpInstruction(from, to))
 }
 
 // functionAddress looks up a function in the symbol table of the binary at path.
@@ -91,10 +91,10 @@ func functionAddress(t *testing.T, path, name string) uint64 {
 }
 
 // advanceClock has a process see another wall clock than all others on this machine, until what it returns is called.
-func advanceClock(t *testing.T, p *process, seconds int32) (back func()) {
+func advanceClock(t *testing.T, p *process, seconds int32) (undo func()) {
 	t.Helper()
 	const wall, unused = "__vdso_clock_gettime", "__vdso_clock_getres" // Go calls only the first
-	base, at := vdso(t, p, wall, unused)
+	base, offsets := findVDSOSymbols(t, p, wall, unused)
 	skewed := []byte{
 		0xb8, 0xe4, 0, 0, 0, // mov eax, 228: clock_gettime
 		0x0f, 0x05, // syscall
@@ -104,14 +104,14 @@ func advanceClock(t *testing.T, p *process, seconds int32) (back func()) {
 		0xc3, // ret
 	}
 	binary.LittleEndian.PutUint32(skewed[14:], uint32(seconds))
-	poke(t, p, base+at[unused], skewed)
-	return poke(t, p, base+at[wall], jump(at[wall], at[unused]))
+	patchCode(t, p, base+offsets[unused], skewed)
+	return patchCode(t, p, base+offsets[wall], jumpInstruction(offsets[wall], offsets[unused]))
 }
 
-// vdso tells where a process has the functions that the kernel gives it, and where in there some of them are.
-func vdso(t *testing.T, p *process, names ...string) (base uint64, at map[string]uint64) {
+// findVDSOSymbols tells where a process has the functions that the kernel gives it, and where in there some of them are.
+func findVDSOSymbols(t *testing.T, p *process, names ...string) (base uint64, offsets map[string]uint64) {
 	t.Helper()
-	place := func(pid string) (from, to uint64) {
+	vdsoRange := func(pid string) (from, to uint64) {
 		for line := range strings.Lines(testfile.Read(t, "/proc/"+pid+"/maps")) {
 			if strings.HasSuffix(line, "[vdso]\n") {
 				if _, err := fmt.Sscanf(line, "%x-%x", &from, &to); err != nil {
@@ -121,7 +121,7 @@ func vdso(t *testing.T, p *process, names ...string) (base uint64, at map[string
 		}
 		return from, to
 	}
-	from, to := place("self")
+	from, to := vdsoRange("self")
 	own, err := os.Open("/proc/self/mem")
 	if err != nil {
 		t.Fatal(err)
@@ -136,15 +136,15 @@ func vdso(t *testing.T, p *process, names ...string) (base uint64, at map[string
 		t.Fatal(err)
 	}
 	symbols, err := file.DynamicSymbols()
-	at = make(map[string]uint64)
+	offsets = make(map[string]uint64)
 	for _, s := range symbols {
-		at[s.Name] = s.Value
+		offsets[s.Name] = s.Value
 	}
 	for _, name := range names {
-		if at[name] == 0 {
+		if offsets[name] == 0 {
 			t.Fatalf("the kernel gives no %s (%v)", name, err)
 		}
 	}
-	base, _ = place(fmt.Sprint(p.cmd.Process.Pid))
-	return base, at
+	base, _ = vdsoRange(fmt.Sprint(p.cmd.Process.Pid))
+	return base, offsets
 }

@@ -42,42 +42,42 @@ type conformanceCall struct {
 	Faults   []string `json:"faults"`   // see faultyProxy
 	Times    int      `json:"times"`    // how many such calls there are
 	Requests int      `json:"requests"` // that it must send; 0: any number
-	Answer   any      `json:"answer"`
+	Response any      `json:"answer"`
 	Error    any      `json:"error"`
 
 	// Concurrent is the number of copies of the call that one client starts together. The outcome is the first
 	// error, or the first response if all copies succeed. Zero means a single call.
 	Concurrent int `json:"concurrent"`
 
-	proxy *faultyProxy
-	gone  string // the only node, which refuses connections: the error must name it
+	proxy           *faultyProxy
+	unreachableAddr string // the only node, which refuses connections: the error must name it
 }
 
-// outcome is what came of a call.
-type outcome struct {
-	Answer  any  `json:"answer,omitempty"`
-	Error   any  `json:"error,omitempty"`
-	Missing bool `json:"-"` // the client does not have it
+// callOutcome is what came of a call.
+type callOutcome struct {
+	Response    any  `json:"answer,omitempty"`
+	Error       any  `json:"error,omitempty"`
+	Unsupported bool `json:"-"` // the client does not have it
 }
 
-// TestClients has all clients do the same, on a cluster whose requests and answers are lost, doubled and
+// TestClientConformance has all clients do the same, on a cluster whose requests and answers are lost, doubled and
 // refused on the way, and whose leader is killed.
-func TestClients(t *testing.T) {
+func TestClientConformance(t *testing.T) {
 	nodes := sharedNodes(t)
-	for name, run := range clientRuns {
+	for name, run := range clientRunners {
 		t.Run(name, func(t *testing.T) {
 			startAll(t, nodes)
-			c := &conformance{t: t, nodes: nodes, hook: postedWebhook(t, nodes[0])}
+			c := &conformanceRun{t: t, nodes: nodes, hook: captureWebhook(t, nodes[0])}
 			c.prepare(name)
-			outcomes := run(t, c.calls())
+			outcomes := run(t, c.allCalls())
 			startAll(t, nodes) // but for what was killed
-			c.compare(outcomes)
+			c.checkOutcomes(outcomes)
 		})
 	}
 }
 
-// conformance is a run of all cases by one client.
-type conformance struct {
+// conformanceRun is a run of all cases by one client.
+type conformanceRun struct {
 	t     *testing.T
 	nodes []*process
 	hook  *webhook
@@ -85,27 +85,27 @@ type conformance struct {
 }
 
 // prepare makes the SKUs of the cases, and the proxies of their calls.
-func (c *conformance) prepare(client string) {
+func (c *conformanceRun) prepare(client string) {
 	if err := json.Unmarshal([]byte(testfile.Read(c.t, filepath.Join(clientsDir, "conformance/cases.json"))), &c.cases); err != nil {
 		c.t.Fatal(err)
 	}
-	gone := goneNode(c.t)
+	gone := unreachableNode(c.t)
 	frozen := frozenNode(c.t)
 	for i := range c.cases {
-		one := &c.cases[i]
-		one.sku = fmt.Sprintf("%s-%d", client, i)
-		apitest.MustCall(c.t, http.StatusCreated, http.MethodPut, c.nodes[0].Ops, "/v1/skus/"+one.sku, "", map[string]any{"on_hand": 100})
+		testCase := &c.cases[i]
+		testCase.sku = fmt.Sprintf("%s-%d", client, i)
+		apitest.MustCall(c.t, http.StatusCreated, http.MethodPut, c.nodes[0].Ops, "/v1/skus/"+testCase.sku, "", map[string]any{"on_hand": 100})
 		var calls []conformanceCall
-		for _, call := range one.Calls {
+		for _, call := range testCase.Calls {
 			for range max(1, call.Times) {
-				calls = append(calls, c.named(call, one.sku))
+				calls = append(calls, c.expandCall(call, testCase.sku))
 			}
 		}
 		for j := range calls {
 			call := &calls[j]
-			call.proxy = newFaultyProxy(c.t, c.nodes, cmp.Or(call.Port, one.Port) == "ops", call.Faults)
+			call.proxy = newFaultyProxy(c.t, c.nodes, cmp.Or(call.Port, testCase.Port) == "ops", call.Faults)
 			if slices.Equal(call.Nodes, []string{"gone"}) {
-				call.gone = strings.TrimPrefix(gone, "http://")
+				call.unreachableAddr = strings.TrimPrefix(gone, "http://")
 			}
 			addresses := map[string]string{
 				"gone": gone, "frozen": frozen, "proxy": call.proxy.URL,
@@ -120,16 +120,16 @@ func (c *conformance) prepare(client string) {
 				call.Nodes[k] = addresses[node]
 			}
 			if kind, ok := call.With.(string); ok {
-				call.With = c.hook.given(kind)
+				call.With = c.hook.variant(kind)
 			}
 		}
-		one.Calls = calls
+		testCase.Calls = calls
 	}
 }
 
-// goneNode is the address of a node that refuses connections. The port is taken until the test ends: a proxy could
+// unreachableNode is the address of a node that refuses connections. The port is taken until the test ends: a proxy could
 // get one that was only closed.
-func goneNode(t *testing.T) string {
+func unreachableNode(t *testing.T) string {
 	s, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -155,74 +155,74 @@ func frozenNode(t *testing.T) string {
 	return "http://" + listener.Addr().String()
 }
 
-// named copies a call with the names of its SKU and key, and what is usual.
-func (c *conformance) named(call conformanceCall, sku string) (named conformanceCall) {
+// expandCall copies a call with the names of its SKU and key, and what is usual.
+func (c *conformanceRun) expandCall(call conformanceCall, sku string) (expanded conformanceCall) {
 	text, err := json.Marshal(call)
 	if err == nil {
-		named = conformanceCall{}
-		err = json.Unmarshal([]byte(strings.NewReplacer("$sku", sku, "$key", "key-of-"+sku).Replace(string(text))), &named)
+		expanded = conformanceCall{}
+		err = json.Unmarshal([]byte(strings.NewReplacer("$sku", sku, "$key", "key-of-"+sku).Replace(string(text))), &expanded)
 	}
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	if named.Nodes == nil {
-		named.Nodes = []string{"proxy"}
+	if expanded.Nodes == nil {
+		expanded.Nodes = []string{"proxy"}
 	}
-	if named.Seconds == 0 {
-		named.Seconds = 10
+	if expanded.Seconds == 0 {
+		expanded.Seconds = 10
 	}
-	return named
+	return expanded
 }
 
-func (c *conformance) calls() (all []conformanceCall) {
-	for _, one := range c.cases {
-		all = append(all, one.Calls...)
+func (c *conformanceRun) allCalls() (all []conformanceCall) {
+	for _, testCase := range c.cases {
+		all = append(all, testCase.Calls...)
 	}
 	return all
 }
 
-func (c *conformance) compare(outcomes []outcome) {
+func (c *conformanceRun) checkOutcomes(outcomes []callOutcome) {
 	const leftTimeout = 5 * time.Second // Units are not available while they are in transit between shards.
-	if want := len(c.calls()); len(outcomes) != want {
+	if want := len(c.allCalls()); len(outcomes) != want {
 		c.t.Fatalf("%d outcomes of %d calls", len(outcomes), want)
 	}
-	for _, one := range c.cases {
+	for _, testCase := range c.cases {
 		missing := false
-		for _, call := range one.Calls {
+		for _, call := range testCase.Calls {
 			got := outcomes[0]
 			outcomes = outcomes[1:]
-			if missing = missing || got.Missing; missing {
+			if missing = missing || got.Unsupported; missing {
 				continue
 			}
 			if call.Take > 0 && call.Error == nil {
-				call.Answer = different(got.Answer, call.Take)
+				call.Response = expectDistinct(got.Response, call.Take)
 			}
-			if !has(got.Answer, call.Answer) || !has(got.Error, call.Error) {
-				c.t.Errorf("%s: %s %v: %v, want %v", one.Case, call.Call, call.With, got, outcome{Answer: call.Answer, Error: call.Error})
+			if !containsJSON(got.Response, call.Response) || !containsJSON(got.Error, call.Error) {
+				c.t.Errorf("%s: %s %v: %v, want %v", testCase.Case, call.Call, call.With, got, callOutcome{Response: call.Response, Error: call.Error})
 			}
-			if !strings.Contains(fmt.Sprint(got.Error), call.gone) {
-				c.t.Errorf("%s: %s: the error does not name the node %s: %v", one.Case, call.Call, call.gone, got.Error)
+			if !strings.Contains(fmt.Sprint(got.Error), call.unreachableAddr) {
+				c.t.Errorf("%s: %s: the error does not name the node %s: %v", testCase.Case, call.Call, call.unreachableAddr, got.Error)
 			}
-			if sent := call.proxy.count(); call.Requests != 0 && sent != call.Requests {
-				c.t.Errorf("%s: %s %v took %d requests, want %d", one.Case, call.Call, call.With, sent, call.Requests)
+			if sent := call.proxy.requestCount(); call.Requests != 0 && sent != call.Requests {
+				c.t.Errorf("%s: %s %v took %d requests, want %d", testCase.Case, call.Call, call.With, sent, call.Requests)
 			}
 		}
 		err := await.Poll(leftTimeout, func() error {
 			var left api.Availability
-			apitest.MustCall(c.t, http.StatusOK, http.MethodGet, c.nodes[0].HTTP, "/v1/skus/"+one.sku+"/availability?consistency=strong", "", nil).Decode(c.t, &left)
-			if !missing && left.Available != one.Left {
-				return fmt.Errorf("%d units are left, want %d", left.Available, one.Left)
+			apitest.MustCall(c.t, http.StatusOK, http.MethodGet, c.nodes[0].HTTP, "/v1/skus/"+testCase.sku+"/availability?consistency=strong", "", nil).Decode(c.t, &left)
+			if !missing && left.Available != testCase.Left {
+				return fmt.Errorf("%d units are left, want %d", left.Available, testCase.Left)
 			}
 			return nil
 		})
 		if err != nil {
-			c.t.Errorf("%s: %v", one.Case, err)
+			c.t.Errorf("%s: %v", testCase.Case, err)
 		}
 	}
 }
 
-// different gives a list if it has so many different values.
-func different(list any, want int) any {
+// expectDistinct gives a list if it has so many different values.
+func expectDistinct(list any, want int) any {
 	values, _ := list.([]any)
 	seen := make(map[any]bool)
 	for _, value := range values {
@@ -234,20 +234,20 @@ func different(list any, want int) any {
 	return list
 }
 
-// has reports whether a JSON value has all that is wanted.
-func has(got, want any) bool {
+// containsJSON reports whether a JSON value has all that is wanted.
+func containsJSON(got, want any) bool {
 	switch want := want.(type) {
 	case map[string]any:
 		fields, ok := got.(map[string]any)
 		for name, value := range want {
-			ok = ok && has(fields[name], value)
+			ok = ok && containsJSON(fields[name], value)
 		}
 		return ok
 	case []any:
 		list, ok := got.([]any)
 		ok = ok && len(list) == len(want)
 		for i := 0; ok && i < len(want); i++ {
-			ok = has(list[i], want[i])
+			ok = containsJSON(list[i], want[i])
 		}
 		return ok
 	}

@@ -12,22 +12,22 @@ import (
 	"stockade/router/api"
 )
 
-// TestDistributionBesideFormat5 sells out SKUs while one node runs the current version and two run the release with
+// TestDistributionWithFormat5Nodes sells out SKUs while one node runs the current version and two run the release with
 // format 5. The leaders of that release send small stocks back to the anchor shard.
-func TestDistributionBesideFormat5(t *testing.T) {
+func TestDistributionWithFormat5Nodes(t *testing.T) {
 	t.Parallel()
 	const shards, onHand = 3, 30
 	const distributionTimeout = 5 * time.Second
 	from := releases[2]
-	nodes := newNodes(t.TempDir(), from.activeShards(shards)...)
+	nodes := newNodes(t.TempDir(), from.activeShardFlags(shards)...)
 	for _, node := range nodes {
-		node.program = from.program(t)
-		node.startFor(t)
+		node.program = from.binaryPath(t)
+		node.startWithCleanup(t)
 	}
 	startAll(t, nodes)
 	current := nodes[0]
 	current.stop(t)
-	current.begin(t, "")
+	current.startVersion(t, "")
 	runCommand(t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+current.Ops).Expect(t, clitest.ExitOK)
 
 	// Each attempt uses new SKUs, because leadership may still be moving back to the restarted node.
@@ -37,11 +37,11 @@ func TestDistributionBesideFormat5(t *testing.T) {
 		attempt++
 		skus = skuPerAnchor(fmt.Sprint("lamp", attempt), shards)
 		for _, sku := range skus {
-			askAny(t, nodes, http.StatusCreated, http.MethodPut, "/v1/skus/"+sku, "", map[string]any{"on_hand": onHand})
+			callAnyNode(t, nodes, http.StatusCreated, http.MethodPut, "/v1/skus/"+sku, "", map[string]any{"on_hand": onHand})
 		}
 		return await.Poll(distributionTimeout, func() error {
 			for _, sku := range skus {
-				if anchorHasReceivedUnits(audit(t, current.addresses, sku)) {
+				if anchorHasReceivedUnits(reconcileStock(t, current.addresses, sku)) {
 					return nil
 				}
 			}
@@ -56,9 +56,9 @@ func TestDistributionBesideFormat5(t *testing.T) {
 				want = http.StatusConflict
 			}
 			key := fmt.Sprintf("%s-order-%d", sku, i)
-			askAny(t, nodes, want, http.MethodPost, "/v1/reservations", key, api.ReserveRequest{SKU: sku, Quantity: 1})
+			callAnyNode(t, nodes, want, http.MethodPost, "/v1/reservations", key, api.ReserveRequest{SKU: sku, Quantity: 1})
 		}
-		if got := audit(t, current.addresses, sku); got.Reserved != onHand || !got.SoldOut {
+		if got := reconcileStock(t, current.addresses, sku); got.Reserved != onHand || !got.SoldOut {
 			t.Errorf("%s: expected %d reserved units and none left, got %+v", sku, onHand, got.Sums)
 		}
 	}

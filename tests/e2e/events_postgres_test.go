@@ -20,10 +20,10 @@ import (
 	"stockade/router/api"
 )
 
-// do runs statements as the administrator of a database.
-func (p *postgres) do(t *testing.T, database, sql string) {
+// exec runs statements as the administrator of a database.
+func (p *postgres) exec(t *testing.T, database, sql string) {
 	t.Helper()
-	db, err := pgx.Connect(t.Context(), p.to("postgres", database))
+	db, err := pgx.Connect(t.Context(), p.urlFor("postgres", database))
 	if err == nil {
 		_, err = db.Exec(t.Context(), sql)
 		db.Close(t.Context())
@@ -33,13 +33,13 @@ func (p *postgres) do(t *testing.T, database, sql string) {
 	}
 }
 
-// to is the URL of a database.
-func (p *postgres) to(role, database string) string {
+// urlFor is the URL of a database.
+func (p *postgres) urlFor(role, database string) string {
 	return fmt.Sprintf("postgres:///%s?user=%s&host=%s", database, role, p.dir)
 }
 
-// one is what a query has in a database.
-func one[T any](t *testing.T, url, sql string) (value T) {
+// queryValue is what a query has in a database.
+func queryValue[T any](t *testing.T, url, sql string) (value T) {
 	t.Helper()
 	db, err := pgx.Connect(t.Context(), url)
 	if err != nil {
@@ -52,20 +52,20 @@ func one[T any](t *testing.T, url, sql string) (value T) {
 	return value
 }
 
-// write brings a reservation of a buyer to tables.
-func write(to *sink.Postgres, buyer string) error {
+// writeReservationEvent brings a reservation of a buyer to tables.
+func writeReservationEvent(to *sink.Postgres, buyer string) error {
 	_, err := to.Write(context.Background(), []api.Event{{ID: "0-1-0", Type: api.EventReserved, Data: api.EventData{
 		Reservation: &api.Reservation{ID: "r1", Status: api.StatusReserved, BuyerID: buyer},
 	}}}, "c1")
 	return err
 }
 
-// anyCluster has all reservations.
-func anyCluster(context.Context, string) (bool, error) { return true, nil }
+// ownsAllReservations has all reservations.
+func ownsAllReservations(context.Context, string) (bool, error) { return true, nil }
 
-// TestTablesOfAnyDatabase brings events to real databases that are not as the administrator of a test would
+// TestPostgresSinkOnRealDatabases brings events to real databases that are not as the administrator of a test would
 // set them up.
-func TestTablesOfAnyDatabase(t *testing.T) {
+func TestPostgresSinkOnRealDatabases(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
@@ -79,7 +79,7 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 	})
 	open := func(t *testing.T, url string) *sink.Postgres {
 		t.Helper()
-		s := &sink.Postgres{URL: url, Timeout: clitest.Timeout, Owns: anyCluster}
+		s := &sink.Postgres{URL: url, Timeout: clitest.Timeout, Owns: ownsAllReservations}
 		t.Cleanup(func() { s.Close() })
 		if _, err := s.Open(t.Context()); err != nil {
 			t.Fatal(err)
@@ -88,12 +88,12 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 	}
 
 	t.Run("who waits keeps no snapshot", func(t *testing.T) {
-		first, second := open(t, db.url), &sink.Postgres{URL: db.url, Timeout: clitest.Timeout, Owns: anyCluster}
+		first, second := open(t, db.url), &sink.Postgres{URL: db.url, Timeout: clitest.Timeout, Owns: ownsAllReservations}
 		defer second.Close()
 		if _, err := second.Open(t.Context()); err == nil {
 			t.Fatal("two processes fill the same tables")
 		}
-		if n := one[int](t, db.url, `SELECT count(*) FROM pg_stat_activity WHERE backend_xmin IS NOT NULL AND pid <> pg_backend_pid()`); n != 0 {
+		if n := queryValue[int](t, db.url, `SELECT count(*) FROM pg_stat_activity WHERE backend_xmin IS NOT NULL AND pid <> pg_backend_pid()`); n != 0 {
 			t.Errorf("%d connections keep a snapshot", n)
 		}
 		first.Close()
@@ -104,13 +104,13 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 	})
 
 	t.Run("tables of another cluster", func(t *testing.T) {
-		db.do(t, "postgres", `CREATE DATABASE earlier`)
-		first := open(t, db.to("postgres", "earlier"))
-		if err := write(first, "ann"); err != nil {
+		db.exec(t, "postgres", `CREATE DATABASE earlier`)
+		first := open(t, db.urlFor("postgres", "earlier"))
+		if err := writeReservationEvent(first, "ann"); err != nil {
 			t.Fatal(err)
 		}
 		first.Close()
-		other := sink.Postgres{URL: db.to("postgres", "earlier"), Timeout: clitest.Timeout, Owns: func(_ context.Context, id string) (bool, error) { return id != "r1", nil }}
+		other := sink.Postgres{URL: db.urlFor("postgres", "earlier"), Timeout: clitest.Timeout, Owns: func(_ context.Context, id string) (bool, error) { return id != "r1", nil }}
 		defer other.Close()
 		if _, err := other.Open(t.Context()); err == nil || !strings.Contains(err.Error(), "another cluster") || !strings.Contains(err.Error(), "search_path") {
 			t.Errorf("got %v", err)
@@ -118,18 +118,18 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 	})
 
 	t.Run("LATIN1", func(t *testing.T) {
-		db.do(t, "postgres", `CREATE DATABASE old ENCODING 'LATIN1' TEMPLATE template0 LOCALE 'C'`)
-		s := open(t, db.to("postgres", "old"))
-		if err := write(s, "Łukasz Gänger"); err != nil {
+		db.exec(t, "postgres", `CREATE DATABASE old ENCODING 'LATIN1' TEMPLATE template0 LOCALE 'C'`)
+		s := open(t, db.urlFor("postgres", "old"))
+		if err := writeReservationEvent(s, "Łukasz Gänger"); err != nil {
 			t.Fatal(err)
 		}
-		if buyer := one[string](t, db.to("postgres", "old")+"&client_encoding=UTF8", `SELECT buyer_id FROM stockade_reservations`); buyer != "?ukasz Gänger" {
+		if buyer := queryValue[string](t, db.urlFor("postgres", "old")+"&client_encoding=UTF8", `SELECT buyer_id FROM stockade_reservations`); buyer != "?ukasz Gänger" {
 			t.Errorf("the buyer is %q", buyer)
 		}
 		if _, err := s.Write(t.Context(), []api.Event{{ID: "0-2-0", Type: api.EventBuyerErased, Data: api.EventData{BuyerID: "Łukasz Gänger"}}}, "c2"); err != nil {
 			t.Fatal(err)
 		}
-		if buyer := one[string](t, db.to("postgres", "old"), `SELECT buyer_id FROM stockade_reservations`); buyer != "" {
+		if buyer := queryValue[string](t, db.urlFor("postgres", "old"), `SELECT buyer_id FROM stockade_reservations`); buyer != "" {
 			t.Errorf("the buyer who was erased is %q", buyer)
 		}
 		var events []api.Event
@@ -141,33 +141,33 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 		if _, err := s.Write(t.Context(), events, "c3"); err != nil {
 			t.Fatal(err)
 		}
-		if skus := one[string](t, db.to("postgres", "old"), `SELECT string_agg(sku, ' ' ORDER BY sku) FROM stockade_skus JOIN stockade_lines USING (sku)`); skus != "KO<U+0141>O-2 KO<U+015A>O-2" {
+		if skus := queryValue[string](t, db.urlFor("postgres", "old"), `SELECT string_agg(sku, ' ' ORDER BY sku) FROM stockade_skus JOIN stockade_lines USING (sku)`); skus != "KO<U+0141>O-2 KO<U+015A>O-2" {
 			t.Errorf("the SKUs are %q", skus)
 		}
 	})
 
 	t.Run("a role that makes no tables", func(t *testing.T) {
-		db.do(t, "postgres", `CREATE DATABASE strict`)
-		open(t, db.to("postgres", "strict")).Close()
-		db.do(t, "strict", `CREATE ROLE shop LOGIN;
+		db.exec(t, "postgres", `CREATE DATABASE strict`)
+		open(t, db.urlFor("postgres", "strict")).Close()
+		db.exec(t, "strict", `CREATE ROLE shop LOGIN;
 			GRANT SELECT, INSERT, UPDATE ON stockade_reservations, stockade_lines, stockade_skus, stockade_position TO shop`)
 		var s *sink.Postgres
 		await.Eventually(t, "the lock is free", clitest.Timeout, func() error {
-			s = &sink.Postgres{URL: db.to("shop", "strict"), Timeout: clitest.Timeout, Owns: anyCluster}
+			s = &sink.Postgres{URL: db.urlFor("shop", "strict"), Timeout: clitest.Timeout, Owns: ownsAllReservations}
 			_, err := s.Open(t.Context())
 			return err
 		})
 		defer s.Close()
-		if err := write(s, "b"); err != nil {
+		if err := writeReservationEvent(s, "b"); err != nil {
 			t.Error(err)
 		}
 	})
 
 	t.Run("movements", func(t *testing.T) {
-		db.do(t, "postgres", `CREATE DATABASE moves`)
-		s, day := open(t, db.to("postgres", "moves")), api.Time(24*3600*1000)
+		db.exec(t, "postgres", `CREATE DATABASE moves`)
+		s, day := open(t, db.urlFor("postgres", "moves")), api.Time(24*3600*1000)
 		events, n := []api.Event(nil), 0
-		tell := func(kind api.EventType, at api.Time, d api.EventData) {
+		emit := func(kind api.EventType, at api.Time, d api.EventData) {
 			n++
 			events = append(events, api.Event{ID: strconv.Itoa(n), Type: kind, Timestamp: at, Data: d})
 		}
@@ -187,27 +187,27 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 			}
 			events = nil
 		}
-		tell(api.EventSKUCreated, day, stock(10, 10))
-		tell(api.EventConfirmed, day, order(3, 0))
-		tell(api.EventReturned, day, order(2, 1))
+		emit(api.EventSKUCreated, day, stock(10, 10))
+		emit(api.EventConfirmed, day, order(3, 0))
+		emit(api.EventReturned, day, order(2, 1))
 		flush()
-		tell(api.EventSKUShipped, 2*day, stock(8, -2))
-		tell(api.EventReturned, 2*day, order(1, 2))
+		emit(api.EventSKUShipped, 2*day, stock(8, -2))
+		emit(api.EventReturned, 2*day, order(1, 2))
 		flush()
-		tell(api.EventReservation, 3*day, order(0, 3)) // some events were missed
-		tell(api.EventSKU, 3*day, stock(9, 0))
-		tell(api.EventReservation, 3*day, order(0, 3))
+		emit(api.EventReservation, 3*day, order(0, 3)) // some events were missed
+		emit(api.EventSKU, 3*day, stock(9, 0))
+		emit(api.EventReservation, 3*day, order(0, 3))
 		flush()
 		const want = "1 created 10, 1 returned 1, 1 sold 3, 2 returned 1, 2 shipped -2, 3 present 1, 3 returned 1"
-		if got := one[string](t, db.to("postgres", "moves"), `SELECT string_agg(line, ', ' ORDER BY line) FROM (
+		if got := queryValue[string](t, db.urlFor("postgres", "moves"), `SELECT string_agg(line, ', ' ORDER BY line) FROM (
 			SELECT extract(epoch FROM at)::bigint / 86400 || ' ' || type || ' ' || quantity AS line FROM stockade_movements) x`); got != want {
 			t.Errorf("the movements are\n%s, not\n%s", got, want)
 		}
 	})
 
 	t.Run("pre-orders", func(t *testing.T) {
-		db.do(t, "postgres", `CREATE DATABASE ahead`)
-		s, lines := open(t, db.to("postgres", "ahead")), []api.Line{{SKU: "a", Quantity: 1}}
+		db.exec(t, "postgres", `CREATE DATABASE ahead`)
+		s, lines := open(t, db.urlFor("postgres", "ahead")), []api.Line{{SKU: "a", Quantity: 1}}
 		sold := func(id string, backordered []api.Line) api.Event {
 			r := &api.Reservation{ID: id, Status: api.StatusConfirmed, BuyerID: "ann", Lines: lines, Backordered: backordered}
 			return api.Event{ID: id, Type: api.EventConfirmed, Data: api.EventData{Reservation: r}}
@@ -218,39 +218,39 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := one[string](t, db.to("postgres", "ahead"), `SELECT string_agg(concat_ws(' ', id, buyer_id, extract(epoch FROM ready_at)::int), ', ' ORDER BY id)
+		if got := queryValue[string](t, db.urlFor("postgres", "ahead"), `SELECT string_agg(concat_ws(' ', id, buyer_id, extract(epoch FROM ready_at)::int), ', ' ORDER BY id)
 			FROM stockade_preorders JOIN stockade_reservations ON id = reservation`); got != "r2 ann 7, r3 ann" {
 			t.Errorf("the pre-orders are %s", got)
 		}
 	})
 
 	t.Run("exchanges", func(t *testing.T) {
-		db.do(t, "postgres", `CREATE DATABASE sizes`)
-		s := open(t, db.to("postgres", "sizes"))
+		db.exec(t, "postgres", `CREATE DATABASE sizes`)
+		s := open(t, db.urlFor("postgres", "sizes"))
 		exchanged := func(event, id string, small, medium int64) api.Event {
 			r := &api.Receipt{ID: id, Lines: []api.Line{{SKU: "m", Quantity: medium}, {SKU: "s", Quantity: small}}}
 			return api.Event{ID: event, Type: api.EventExchanged, Data: api.EventData{Receipt: r}}
 		}
 		sold := &api.Reservation{ID: "r1", Status: api.StatusConfirmed, BuyerID: "ann", Lines: []api.Line{{SKU: "s", Quantity: 2}}}
-		back := &api.Reservation{ID: "r1", Status: api.StatusConfirmed, Lines: []api.Line{{SKU: "m", Quantity: 1}}}
+		undo := &api.Reservation{ID: "r1", Status: api.StatusConfirmed, Lines: []api.Line{{SKU: "m", Quantity: 1}}}
 		for _, events := range [][]api.Event{
 			{{ID: "1", Type: api.EventConfirmed, Data: api.EventData{Reservation: sold}}, exchanged("2", "r1", 1, 1)},
-			{exchanged("3", "r1", 0, 3), {ID: "4", Type: api.EventReturnedLate, Data: api.EventData{Reservation: back}}, exchanged("5", "older", 1, 1)},
+			{exchanged("3", "r1", 0, 3), {ID: "4", Type: api.EventReturnedLate, Data: api.EventData{Reservation: undo}}, exchanged("5", "older", 1, 1)},
 		} {
 			if _, err := s.Write(t.Context(), events, "c"); err != nil {
 				t.Fatal(err)
 			}
 		}
 		const want = "r1 m 2, r1 s 0; 1 sold s 2, 2 sold m 1, 2 returned s 1, 3 sold m 2, 3 returned s 1, 4 returned m 1"
-		if got := one[string](t, db.to("postgres", "sizes"), `SELECT (SELECT string_agg(concat_ws(' ', reservation, sku, quantity), ', ' ORDER BY sku) FROM stockade_lines)
+		if got := queryValue[string](t, db.urlFor("postgres", "sizes"), `SELECT (SELECT string_agg(concat_ws(' ', reservation, sku, quantity), ', ' ORDER BY sku) FROM stockade_lines)
 			|| '; ' || (SELECT string_agg(concat_ws(' ', event, type, sku, quantity), ', ' ORDER BY event, sku) FROM stockade_movements)`); got != want {
 			t.Errorf("the tables have\n%s, not\n%s", got, want)
 		}
 	})
 
 	t.Run("a line that is no longer listed", func(t *testing.T) {
-		db.do(t, "postgres", `CREATE DATABASE carts`)
-		s := open(t, db.to("postgres", "carts"))
+		db.exec(t, "postgres", `CREATE DATABASE carts`)
+		s := open(t, db.urlFor("postgres", "carts"))
 		cart := func(kind api.EventType, id string, revision int64, skus ...string) api.Event {
 			r := &api.Reservation{ID: id, Status: api.StatusReserved, Revision: revision}
 			for _, sku := range skus {
@@ -272,21 +272,21 @@ func TestTablesOfAnyDatabase(t *testing.T) {
 		}
 		const query = `SELECT string_agg(concat_ws(' ', reservation, sku, quantity), ', ' ORDER BY reservation, sku) FROM stockade_lines`
 		const want = "r1 a 0, r1 b 2, r1 c 2, r2 a 2, r3 a 0, r3 c 1"
-		if got := one[string](t, db.to("postgres", "carts"), query); got != want {
+		if got := queryValue[string](t, db.urlFor("postgres", "carts"), query); got != want {
 			t.Errorf("the lines are %q, want %q", got, want)
 		}
 	})
 
 	t.Run("a server that hangs", func(t *testing.T) {
-		db.do(t, "postgres", `CREATE DATABASE hangs`)
-		s := open(t, db.to("postgres", "hangs"))
+		db.exec(t, "postgres", `CREATE DATABASE hangs`)
+		s := open(t, db.urlFor("postgres", "hangs"))
 		s.Timeout = 100 * time.Millisecond
-		pid := one[int](t, db.url, `SELECT pid FROM pg_stat_activity WHERE datname = 'hangs'`)
+		pid := queryValue[int](t, db.url, `SELECT pid FROM pg_stat_activity WHERE datname = 'hangs'`)
 		if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 			t.Fatal(err)
 		}
 		defer func() { _ = syscall.Kill(pid, syscall.SIGCONT) }()
-		if err := write(s, "b"); err == nil {
+		if err := writeReservationEvent(s, "b"); err == nil {
 			t.Error("a server wrote that had stopped")
 		}
 	})
@@ -297,17 +297,17 @@ session = host=%[1]s dbname=postgres user=postgres pool_mode=session
 lends = host=%[1]s dbname=postgres user=postgres pool_mode=transaction
 postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default_transaction_read_only = on'`)
 		pooler := db.dir + "/pooler"
-		through := func(database string) string {
+		targets := func(database string) string {
 			return fmt.Sprintf("postgres:///%s?user=postgres&host=%s", database, pooler)
 		}
 		await.Eventually(t, "PgBouncer answers, and the lock is free", clitest.Timeout, func() error {
-			s := &sink.Postgres{URL: through("session"), Timeout: clitest.Timeout, Owns: anyCluster}
+			s := &sink.Postgres{URL: targets("session"), Timeout: clitest.Timeout, Owns: ownsAllReservations}
 			defer s.Close()
 			_, err := s.Open(t.Context())
 			return err
 		})
 		await.Eventually(t, "what lends connections is refused", clitest.Timeout, func() error {
-			s := &sink.Postgres{URL: through("lends"), Timeout: clitest.Timeout, Owns: anyCluster}
+			s := &sink.Postgres{URL: targets("lends"), Timeout: clitest.Timeout, Owns: ownsAllReservations}
 			defer s.Close()
 			if _, err := s.Open(t.Context()); err == nil || err.Error() != "PgBouncer must use pool_mode = session for this database" {
 				return fmt.Errorf("%w", err)
@@ -316,7 +316,7 @@ postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default
 		})
 		// Of two servers the first can only be read, as a standby.
 		s := open(t, fmt.Sprintf("postgres:///postgres?user=postgres&host=%s,%s", pooler, db.dir))
-		if err := write(s, "b"); err != nil {
+		if err := writeReservationEvent(s, "b"); err != nil {
 			t.Error(err)
 		}
 	})
@@ -338,13 +338,13 @@ func (p *postgres) startPooler(t *testing.T, databases string) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if p.as != nil {
-		if err := os.Chown(dir, int(p.as.Uid), int(p.as.Gid)); err != nil {
+	if p.credential != nil {
+		if err := os.Chown(dir, int(p.credential.Uid), int(p.credential.Gid)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	cmd := exec.Command(program, config)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: p.as}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: p.credential}
 	cmd.Stderr = t.Output()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

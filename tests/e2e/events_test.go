@@ -30,7 +30,7 @@ import (
 // postgres is a server of the test's own, which can be killed.
 type postgres struct {
 	dir, bin, url string
-	as            *syscall.Credential // it does not run as root
+	credential    *syscall.Credential // it does not run as root
 	cmd           *exec.Cmd
 }
 
@@ -54,7 +54,7 @@ func startPostgres(t *testing.T) *postgres {
 		}
 		uid, _ := strconv.ParseUint(owner.Uid, 10, 32)
 		gid, _ := strconv.ParseUint(owner.Gid, 10, 32)
-		p.as = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
+		p.credential = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
 		if err := os.Chown(dir, int(uid), int(gid)); err != nil {
 			t.Fatal(err)
 		}
@@ -69,7 +69,7 @@ func startPostgres(t *testing.T) *postgres {
 
 func (p *postgres) command(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(filepath.Join(p.bin, name), args...)
-	cmd.Dir, cmd.SysProcAttr = p.dir, &syscall.SysProcAttr{Credential: p.as, Setpgid: true}
+	cmd.Dir, cmd.SysProcAttr = p.dir, &syscall.SysProcAttr{Credential: p.credential, Setpgid: true}
 	return cmd
 }
 
@@ -89,9 +89,9 @@ func (p *postgres) kill() {
 	_ = p.cmd.Wait()
 }
 
-// TestTablesEqualTheCluster sells while the sink, PostgreSQL and a leader are killed. Afterwards the
+// TestPostgresTablesMatchCluster sells while the sink, PostgreSQL and a leader are killed. Afterwards the
 // tables have what the cluster answers, row by row.
-func TestTablesEqualTheCluster(t *testing.T) {
+func TestPostgresTablesMatchCluster(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
@@ -100,7 +100,7 @@ func TestTablesEqualTheCluster(t *testing.T) {
 	for _, n := range nodes {
 		targets = append(targets, n.HTTP)
 	}
-	sinkOf := func() *exec.Cmd {
+	startSink := func() *exec.Cmd {
 		cmd := exec.Command(currentBinary(t), "events", "--to", db.url, "--target", strings.Join(targets, ","))
 		cmd.Stderr = os.Stderr
 		if err := cmd.Start(); err != nil {
@@ -108,7 +108,7 @@ func TestTablesEqualTheCluster(t *testing.T) {
 		}
 		return cmd
 	}
-	sink, spare := sinkOf(), sinkOf() // one works, the other one follows
+	sink, spare := startSink(), startSink() // one works, the other one follows
 	defer func() { _, _ = spare.Process.Kill(), spare.Wait() }()
 
 	const sku, units = "events-sale", 3000
@@ -123,7 +123,7 @@ func TestTablesEqualTheCluster(t *testing.T) {
 	for buyer := range 30 {
 		selling.Go(func() {
 			for i := range units / 30 {
-				sold <- buy(t, shop, sku, buyer+i)
+				sold <- placeOrder(t, shop, sku, buyer+i)
 			}
 		})
 	}
@@ -145,18 +145,18 @@ func TestTablesEqualTheCluster(t *testing.T) {
 	selling.Wait()
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].Ops, "/v1/skus/"+sku+"/restock", "events", map[string]int{"quantity": 7})
 
-	want, gone := make(map[string]string), 0
+	want, shipped := make(map[string]string), 0
 	for _, id := range ids {
 		var r api.Reservation
 		apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].HTTP, "/v1/reservations/"+id, "", nil).Decode(t, &r)
-		want[id] = row(&r)
-		gone += len(r.Shipped)
+		want[id] = reservationJSON(&r)
+		shipped += len(r.Shipped)
 	}
-	await.Eventually(t, "the tables equal the cluster", clitest.Timeout, func() error { return db.compare(t.Context(), want, sku, int64(units+7-gone)) })
+	await.Eventually(t, "the tables equal the cluster", clitest.Timeout, func() error { return db.compareTables(t.Context(), want, sku, int64(units+7-shipped)) })
 }
 
-// buy makes a reservation, and ends it in one of several ways.
-func buy(t *testing.T, shop *client.Client, sku string, n int) string {
+// placeOrder makes a reservation, and ends it in one of several ways.
+func placeOrder(t *testing.T, shop *client.Client, sku string, n int) string {
 	ctx := context.Background()
 	r, err := shop.Reserve(ctx, client.NewKey(), api.ReserveRequest{SKU: sku, Quantity: 1, BuyerID: "b" + strconv.Itoa(n), Reference: "a\x00b"})
 	if err != nil {
@@ -181,15 +181,15 @@ func buy(t *testing.T, shop *client.Client, sku string, n int) string {
 	return r.ID
 }
 
-// row is a reservation as text.
-func row(r *api.Reservation) string {
+// reservationJSON is a reservation as text.
+func reservationJSON(r *api.Reservation) string {
 	r.Reference = strings.ReplaceAll(r.Reference, "\x00", "\uFFFD")
 	text, _ := json.Marshal(r)
 	return string(text)
 }
 
-// compare reads the tables.
-func (p *postgres) compare(ctx context.Context, want map[string]string, sku string, onHand int64) error {
+// compareTables reads the tables.
+func (p *postgres) compareTables(ctx context.Context, want map[string]string, sku string, onHand int64) error {
 	db, err := pgx.Connect(ctx, p.url)
 	if err != nil {
 		return err
@@ -231,7 +231,7 @@ func (p *postgres) compare(ctx context.Context, want map[string]string, sku stri
 		if returned.Quantity > 0 {
 			r.Returned = []api.Line{returned}
 		}
-		if has := row(&r); has != want[r.ID] {
+		if has := reservationJSON(&r); has != want[r.ID] {
 			return fmt.Errorf("the table has %s\nthe cluster %s", has, want[r.ID])
 		}
 		seen++
@@ -242,8 +242,8 @@ func (p *postgres) compare(ctx context.Context, want map[string]string, sku stri
 	return rows.Err()
 }
 
-// TestEventsAreShown: a person sees what happens, as lines.
-func TestEventsAreShown(t *testing.T) {
+// TestEventsCommandPrintsEvents: a person sees what happens, as lines.
+func TestEventsCommandPrintsEvents(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}

@@ -16,152 +16,154 @@ import (
 
 // Kinds of troubles, by what people should be told.
 const (
-	briefly      = "restarts"
-	away         = "away"
-	cut          = "cut off"
-	oneLink      = "one link is cut"
-	littleDisk   = "little room on the disk"
-	fullDisk     = "no room on the disk"
-	littleMemory = "little memory"
+	faultBriefRestart = "restarts"
+	faultDown         = "away"
+	faultPartitioned  = "cut off"
+	faultLinkCut      = "one link is cut"
+	faultLowDisk      = "little room on the disk"
+	faultFullDisk     = "no room on the disk"
+	faultLowMemory    = "little memory"
 )
 
-// trouble is what some processes had for a time.
-type trouble struct {
-	kind     string
-	of       []*process
-	from, to time.Time
+// faultPeriod is what some processes had for a time.
+type faultPeriod struct {
+	kind      string
+	processes []*process
+	from, to  time.Time
 }
 
-// truth reports whether people should be told.
-type truth int
+// alertExpectation reports whether people should be told.
+type alertExpectation int
 
 const (
-	fine truth = iota
-	doubtful
-	wrong
+	mustNotFire alertExpectation = iota
+	mayFire
+	mustFire
 )
 
-func when(is bool, then truth) truth {
-	if is {
-		return then
+func expectIf(condition bool, expectation alertExpectation) alertExpectation {
+	if condition {
+		return expectation
 	}
-	return fine
+	return mustNotFire
 }
 
 const (
-	pageStep = 5 * time.Second // Prometheus looks so often, and evaluates its rules so often
-	// pageSlack is how late an alert may be, and how long it may go on: two scrapes, one evaluation, and the time
+	scrapeInterval = 5 * time.Second // Prometheus looks so often, and evaluates its rules so often
+	// alertTolerance is how late an alert may be, and how long it may go on: two scrapes, one evaluation, and the time
 	// that machines need to find each other.
-	pageSlack = 30 * time.Second
+	alertTolerance = 30 * time.Second
 )
 
-// page is an alert that should fire when its truth has been wrong for some time.
-type page struct {
-	after time.Duration
-	truth func(p *pages, at time.Time, instance string) truth
+// alertModel is an alert that should fire when its truth has been wrong for some time.
+type alertModel struct {
+	pendingFor  time.Duration
+	expectation func(p *alertChecker, at time.Time, instance string) alertExpectation
 }
 
-// expected are the alerts that may fire at all. All others never may.
-var expected = map[string]page{
-	"StockadeDown": {time.Minute, of(away)},
-	"StockadeCutOff": {30 * time.Second, func(p *pages, at time.Time, instance string) truth {
-		return max(of(cut)(p, at, instance), when(p.suffers(at, instance, oneLink), doubtful)) // if the other one leads
+// alertModels are the alerts that may fire at all. All others never may.
+var alertModels = map[string]alertModel{
+	"StockadeDown": {time.Minute, firesDuring(faultDown)},
+	"StockadeCutOff": {30 * time.Second, func(p *alertChecker, at time.Time, instance string) alertExpectation {
+		return max(firesDuring(faultPartitioned)(p, at, instance), expectIf(p.hasFault(at, instance, faultLinkCut), mayFire)) // if the other one leads
 	}},
-	"StockadeDiskFilling": {time.Minute, func(p *pages, at time.Time, instance string) truth {
-		return max(of(littleDisk)(p, at, instance), when(p.suffers(at, instance, fullDisk), doubtful)) // until it ends
+	"StockadeDiskFilling": {time.Minute, func(p *alertChecker, at time.Time, instance string) alertExpectation {
+		return max(firesDuring(faultLowDisk)(p, at, instance), expectIf(p.hasFault(at, instance, faultFullDisk), mayFire)) // until it ends
 	}},
-	"StockadeMemoryFilling": {time.Minute, of(littleMemory)},
-	"StockadeNoneMayFail":   {5 * time.Minute, func(p *pages, at time.Time, _ string) truth { return when(p.missed(at) > 0, wrong) }},
-	"StockadeShardWithoutLeader": {10 * time.Second, func(p *pages, at time.Time, _ string) truth {
-		return max(when(p.missed(at) > 1, wrong), when(p.suffers(at, "", briefly), doubtful))
+	"StockadeMemoryFilling": {time.Minute, firesDuring(faultLowMemory)},
+	"StockadeNoneMayFail": {5 * time.Minute, func(p *alertChecker, at time.Time, _ string) alertExpectation {
+		return expectIf(p.unavailableNodes(at) > 0, mustFire)
 	}},
-	"StockadeRestarts": {0, func(p *pages, at time.Time, instance string) truth {
-		n := p.starts(at, 30*time.Minute, instance)
-		return max(when(n > 3, doubtful), when(n > 4, wrong)) // two between two scrapes count once
+	"StockadeShardWithoutLeader": {10 * time.Second, func(p *alertChecker, at time.Time, _ string) alertExpectation {
+		return max(expectIf(p.unavailableNodes(at) > 1, mustFire), expectIf(p.hasFault(at, "", faultBriefRestart), mayFire))
 	}},
-	"StockadeErrorsNow":              {30 * time.Second, failing(0.05, time.Minute)},
-	"StockadeErrorBudgetBurnsFast":   {0, failing(0.0144, time.Hour, 5*time.Minute)},
-	"StockadeErrorBudgetBurnsSlowly": {0, failing(0.006, 6*time.Hour, 30*time.Minute)},
-	"StockadeFollowerBehind": {time.Minute, func(p *pages, at time.Time, _ string) truth {
-		return when(p.missed(at) > 0, doubtful) // it depends on what is sold meanwhile
+	"StockadeRestarts": {0, func(p *alertChecker, at time.Time, instance string) alertExpectation {
+		n := p.countStarts(at, 30*time.Minute, instance)
+		return max(expectIf(n > 3, mayFire), expectIf(n > 4, mustFire)) // two between two scrapes count once
 	}},
-	"StockadeBalancerFails": {30 * time.Second, func(p *pages, at time.Time, _ string) truth {
-		for back := time.Duration(0); back < time.Minute; back += pageStep {
-			if p.missed(at.Add(-back)) > 0 || p.suffers(at.Add(-back), "", briefly) {
-				return doubtful // what it has sent to a machine that falls silent fails there
+	"StockadeErrorsNow":              {30 * time.Second, firesOnErrorRatio(0.05, time.Minute)},
+	"StockadeErrorBudgetBurnsFast":   {0, firesOnErrorRatio(0.0144, time.Hour, 5*time.Minute)},
+	"StockadeErrorBudgetBurnsSlowly": {0, firesOnErrorRatio(0.006, 6*time.Hour, 30*time.Minute)},
+	"StockadeFollowerBehind": {time.Minute, func(p *alertChecker, at time.Time, _ string) alertExpectation {
+		return expectIf(p.unavailableNodes(at) > 0, mayFire) // it depends on what is sold meanwhile
+	}},
+	"StockadeBalancerFails": {30 * time.Second, func(p *alertChecker, at time.Time, _ string) alertExpectation {
+		for back := time.Duration(0); back < time.Minute; back += scrapeInterval {
+			if p.unavailableNodes(at.Add(-back)) > 0 || p.hasFault(at.Add(-back), "", faultBriefRestart) {
+				return mayFire // what it has sent to a machine that falls silent fails there
 			}
 		}
-		return fine
+		return mustNotFire
 	}},
 }
 
-// of is about processes that have one of these troubles.
-func of(kinds ...string) func(*pages, time.Time, string) truth {
-	return func(p *pages, at time.Time, instance string) truth {
-		return when(p.suffers(at, instance, kinds...), wrong)
+// firesDuring is about processes that have one of these troubles.
+func firesDuring(kinds ...string) func(*alertChecker, time.Time, string) alertExpectation {
+	return func(c *alertChecker, at time.Time, instance string) alertExpectation {
+		return expectIf(c.hasFault(at, instance, kinds...), mustFire)
 	}
 }
 
-// failing is about the part of the clients' requests that fail, within each of some spans.
-func failing(limit float64, within ...time.Duration) func(*pages, time.Time, string) truth {
-	return func(p *pages, at time.Time, _ string) truth {
-		least := wrong
-		for _, span := range within {
-			failed := p.failed(at, span)
-			least = min(least, max(when(failed > limit/2, doubtful), when(failed > 2*limit, wrong)))
+// firesOnErrorRatio is about the part of the clients' requests that fail, within each of some spans.
+func firesOnErrorRatio(limit float64, windows ...time.Duration) func(*alertChecker, time.Time, string) alertExpectation {
+	return func(c *alertChecker, at time.Time, _ string) alertExpectation {
+		least := mustFire
+		for _, window := range windows {
+			failed := c.errorRatio(at, window)
+			least = min(least, max(expectIf(failed > limit/2, mayFire), expectIf(failed > 2*limit, mustFire)))
 		}
 		return least
 	}
 }
 
-// pages compares the alerts of Prometheus with what was wrong.
-type pages struct {
-	*prom
-	of       []*process // that it watches
-	began    time.Time
-	mu       sync.Mutex
-	troubles []trouble
-	answers  []heard
+// alertChecker compares the alerts of Prometheus with what was wrong.
+type alertChecker struct {
+	*prometheusServer
+	processes []*process // that it watches
+	began     time.Time
+	mu        sync.Mutex
+	faults    []faultPeriod
+	responses []responseTotals
 }
 
-// heard is that a client had an answer, and how many it had until then.
-type heard struct {
+// responseTotals is that a client had an answer, and how many it had until then.
+type responseTotals struct {
 	at          time.Time
 	all, failed int
 }
 
-// during notes a trouble.
-func (p *pages) during(kind string, of []*process, do func()) {
-	t := trouble{kind: kind, of: of, from: time.Now()}
-	do()
-	t.to = time.Now()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.troubles = append(p.troubles, t)
+// recordFault notes a trouble.
+func (c *alertChecker) recordFault(kind string, processes []*process, inject func()) {
+	period := faultPeriod{kind: kind, processes: processes, from: time.Now()}
+	inject()
+	period.to = time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.faults = append(c.faults, period)
 }
 
-// suffers reports whether a process, or any, has one of these troubles.
-func (p *pages) suffers(at time.Time, instance string, kinds ...string) bool {
-	return slices.ContainsFunc(p.troubles, func(t trouble) bool {
-		return slices.Contains(kinds, t.kind) && !at.Before(t.from) && !at.After(t.to) &&
-			(instance == "" || slices.ContainsFunc(t.of, func(of *process) bool { return of.Ops == instance }))
+// hasFault reports whether a process, or any, has one of these troubles.
+func (c *alertChecker) hasFault(at time.Time, instance string, kinds ...string) bool {
+	return slices.ContainsFunc(c.faults, func(period faultPeriod) bool {
+		return slices.Contains(kinds, period.kind) && !at.Before(period.from) && !at.After(period.to) &&
+			(instance == "" || slices.ContainsFunc(period.processes, func(proc *process) bool { return proc.Ops == instance }))
 	})
 }
 
-// missed is how many nodes the others do without.
-func (p *pages) missed(at time.Time) (n int) {
-	for _, of := range p.of {
-		if of.args[0] == "node" && p.suffers(at, of.Ops, away, cut) {
+// unavailableNodes is how many nodes the others do without.
+func (c *alertChecker) unavailableNodes(at time.Time) (n int) {
+	for _, proc := range c.processes {
+		if proc.args[0] == "node" && c.hasFault(at, proc.Ops, faultDown, faultPartitioned) {
 			n++
 		}
 	}
 	return n
 }
 
-func (p *pages) starts(at time.Time, within time.Duration, instance string) (n int) {
-	for _, of := range p.of {
-		for _, started := range of.starts {
-			if of.Ops == instance && !started.After(at) && started.After(at.Add(-within)) && started.After(p.began) {
+func (c *alertChecker) countStarts(at time.Time, within time.Duration, instance string) (n int) {
+	for _, proc := range c.processes {
+		for _, started := range proc.startTimes {
+			if proc.Ops == instance && !started.After(at) && started.After(at.Add(-within)) && started.After(c.began) {
 				n++
 			}
 		}
@@ -169,45 +171,45 @@ func (p *pages) starts(at time.Time, within time.Duration, instance string) (n i
 	return n
 }
 
-// failed is the part of the answers that said that the service has failed.
-func (p *pages) failed(at time.Time, within time.Duration) float64 {
-	until := func(t time.Time) heard {
-		i, _ := slices.BinarySearchFunc(p.answers, t, func(a heard, t time.Time) int { return a.at.Compare(t) })
+// errorRatio is the part of the answers that said that the service has failed.
+func (c *alertChecker) errorRatio(at time.Time, within time.Duration) float64 {
+	until := func(t time.Time) responseTotals {
+		i, _ := slices.BinarySearchFunc(c.responses, t, func(a responseTotals, t time.Time) int { return a.at.Compare(t) })
 		if i == 0 {
-			return heard{}
+			return responseTotals{}
 		}
-		return p.answers[i-1]
+		return c.responses[i-1]
 	}
 	a, b := until(at.Add(-within)), until(at)
 	return float64(b.failed-a.failed) / max(within.Seconds(), float64(b.all-a.all)) // as the rules have it
 }
 
-// hear takes the status of an answer to a client.
-func (p *pages) hear(status int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	sum := heard{at: time.Now()}
-	if n := len(p.answers); n > 0 {
-		sum.all, sum.failed = p.answers[n-1].all, p.answers[n-1].failed
+// recordResponse takes the status of an answer to a client.
+func (c *alertChecker) recordResponse(status int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	sum := responseTotals{at: time.Now()}
+	if n := len(c.responses); n > 0 {
+		sum.all, sum.failed = c.responses[n-1].all, c.responses[n-1].failed
 	}
 	sum.all++
 	if status >= http.StatusInternalServerError {
 		sum.failed++
 	}
-	p.answers = append(p.answers, sum)
+	c.responses = append(c.responses, sum)
 }
 
-// firing are the alerts, by name, process and time.
-func (p *pages) firing(from, to time.Time) (map[string]map[string]map[time.Time]bool, error) {
+// queryFiringAlerts are the alerts, by name, process and time.
+func (c *alertChecker) queryFiringAlerts(from, to time.Time) (map[string]map[string]map[time.Time]bool, error) {
 	q := url.Values{
-		"query": {`ALERTS{alertstate="firing"}`}, "step": {fmt.Sprint(pageStep.Seconds())},
+		"query": {`ALERTS{alertstate="firing"}`}, "step": {fmt.Sprint(scrapeInterval.Seconds())},
 		"start": {fmt.Sprint(from.Unix())}, "end": {fmt.Sprint(to.Unix())},
 	}
-	a, err := apitest.Call(http.MethodGet, p.addr, "/api/v1/query_range?"+q.Encode(), "", nil)
+	a, err := apitest.Call(http.MethodGet, c.addr, "/api/v1/query_range?"+q.Encode(), "", nil)
 	if err != nil {
 		return nil, err
 	}
-	var answer struct {
+	var result struct {
 		Data struct {
 			Result []struct {
 				Metric map[string]string
@@ -215,11 +217,11 @@ func (p *pages) firing(from, to time.Time) (map[string]map[string]map[time.Time]
 			}
 		}
 	}
-	if err := json.Unmarshal(a.Body, &answer); err != nil {
+	if err := json.Unmarshal(a.Body, &result); err != nil {
 		return nil, fmt.Errorf("%s: %w", a.Body, err)
 	}
 	all := map[string]map[string]map[time.Time]bool{}
-	for _, s := range answer.Data.Result {
+	for _, s := range result.Data.Result {
 		name, instance := s.Metric["alertname"], s.Metric["instance"]
 		if all[name] == nil {
 			all[name] = map[string]map[time.Time]bool{}
@@ -236,80 +238,80 @@ func (p *pages) firing(from, to time.Time) (map[string]map[string]map[time.Time]
 }
 
 // check fails the test for each alert that fired without its trouble, and each that did not fire.
-func (p *pages) check(t *testing.T) {
+func (c *alertChecker) check(t *testing.T) {
 	t.Helper()
-	for _, tr := range p.troubles {
+	for _, period := range c.faults {
 		var ids []string
-		for _, of := range tr.of {
-			ids = append(ids, of.id)
+		for _, proc := range period.processes {
+			ids = append(ids, proc.id)
 		}
-		t.Logf("%s to %s: %s: %s", tr.from.Format(time.TimeOnly), tr.to.Format(time.TimeOnly), strings.Join(ids, ", "), tr.kind)
+		t.Logf("%s to %s: %s: %s", period.from.Format(time.TimeOnly), period.to.Format(time.TimeOnly), strings.Join(ids, ", "), period.kind)
 	}
-	from, to := time.Unix(p.began.Unix(), 0), time.Now()
-	fired, err := p.firing(from, to)
+	from, to := time.Unix(c.began.Unix(), 0), time.Now()
+	fired, err := c.queryFiringAlerts(from, to)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name := range expected {
+	for name := range alertModels {
 		if fired[name] == nil {
 			fired[name] = map[string]map[time.Time]bool{}
 		}
-		for _, of := range p.of {
-			if instance := of.Ops; perInstance[name] && fired[name][instance] == nil {
+		for _, proc := range c.processes {
+			if instance := proc.Ops; perInstanceAlerts[name] && fired[name][instance] == nil {
 				fired[name][instance] = nil
 			}
 		}
-		if !perInstance[name] && fired[name][""] == nil {
+		if !perInstanceAlerts[name] && fired[name][""] == nil {
 			fired[name][""] = nil
 		}
 	}
-	for name, by := range fired {
-		for instance, at := range by {
-			p.compare(t, name, instance, at, from, to)
+	for name, byInstance := range fired {
+		for instance, firedAt := range byInstance {
+			c.checkAlert(t, name, instance, firedAt, from, to)
 		}
 	}
 }
 
-// perInstance are the alerts that name a process.
-var perInstance = map[string]bool{
+// perInstanceAlerts are the alerts that name a process.
+var perInstanceAlerts = map[string]bool{
 	"StockadeDown": true, "StockadeCutOff": true, "StockadeDiskFilling": true, "StockadeMemoryFilling": true, "StockadeRestarts": true,
 }
 
-// compare holds one alert against the truth, step by step.
-func (p *pages) compare(t *testing.T, name, instance string, fired map[time.Time]bool, from, to time.Time) {
+// checkAlert holds one alert against the truth, step by step.
+func (c *alertChecker) checkAlert(t *testing.T, name, instance string, fired map[time.Time]bool, from, to time.Time) {
 	t.Helper()
-	alert, known := expected[name]
+	alert, known := alertModels[name]
 	spans := map[string][]string{}
 	last := ""
-	for at := from; at.Before(to); at = at.Add(pageStep) {
-		says := when(fired[at], wrong)
-		most, least := fine, wrong // within the slack, and for as long as it needs
+	for at := from; at.Before(to); at = at.Add(scrapeInterval) {
+		actual := expectIf(fired[at], mustFire)
+		strongest, weakest := mustNotFire, mustFire // within the slack, and for as long as it needs
 		// From a little later on: a trouble is noted until all is well, and the alert ends before.
-		for back := -2 * pageStep; known && back <= pageSlack+alert.after; back += pageStep {
-			now := fine
-			if !at.Add(-back).Before(from) {
-				now = alert.truth(p, at.Add(-back), instance)
+		for undo := -2 * scrapeInterval; known && undo <= alertTolerance+alert.pendingFor; undo += scrapeInterval {
+			now := mustNotFire
+			if !at.Add(-undo).Before(from) {
+				now = alert.expectation(c, at.Add(-undo), instance)
 			}
-			if least = min(least, now); back <= pageSlack {
-				most = max(most, now)
+			if weakest = min(weakest, now); undo <= alertTolerance {
+				strongest = max(strongest, now)
 			}
 		}
-		is := ""
+		verdict := ""
 		switch {
-		case says == wrong && most == fine:
-			is = "FALSE"
-		case says == wrong:
-			is = "right"
-		case says == fine && known && least == wrong:
-			is = "MISSING"
+		case actual == mustFire && strongest == mustNotFire:
+			verdict = "FALSE"
+		case actual == mustFire:
+			verdict = "right"
+		case actual == mustNotFire && known && weakest == mustFire:
+			verdict = "MISSING"
 		}
-		if is != last && last != "" {
+		if verdict != last && last != "" {
 			spans[last] = append(spans[last], "to "+at.Format(time.TimeOnly))
 		}
-		if is != last && is != "" {
-			spans[is] = append(spans[is], at.Format(time.TimeOnly))
+		if verdict != last && verdict != "" {
+			spans[verdict] = append(spans[verdict], at.Format(time.TimeOnly))
 		}
-		last = is
+		last = verdict
 	}
 	if len(spans) > 0 {
 		t.Logf("%s %s: %v", name, instance, spans)

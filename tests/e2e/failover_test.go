@@ -20,12 +20,12 @@ const (
 	failoverKillsEnv = "FAILOVER_KILLS"
 	// Number of routers without a node to send requests through; 0: through the nodes.
 	failoverRoutersEnv = "FAILOVER_ROUTERS"
-	failoverShards     = 6                    // the default
-	failoverPace       = 2 * time.Millisecond // between two requests
+	sharedShardCount   = 6                    // the default
+	openLoopInterval   = 2 * time.Millisecond // between two requests
 	failoverWindow     = 3 * time.Second      // before a kill, and after it
 
-	// failoverSettled is the time after which the shards of a dead node have new leaders.
-	failoverSettled = 2 * time.Second
+	// electionTime is the time after which the shards of a dead node have new leaders.
+	electionTime = 2 * time.Second
 )
 
 // TestFailover kills leaders under a steady load. It shows how long their shards sell
@@ -33,89 +33,89 @@ const (
 // only asserts that everything is sold exactly once: the times mean something on an idle
 // machine only.
 func TestFailover(t *testing.T) {
-	kills := int(askedFor(t, failoverKillsEnv, "failover"))
-	nodes, through := failoverCluster(t)
+	kills := int(numberFromEnvOrSkip(t, failoverKillsEnv, "failover"))
+	nodes, targets := failoverCluster(t)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/failover", "", map[string]any{"on_hand": 100_000_000})
-	l := newOpenLoop(t, nodes, through)
-	var killed []kill
+	l := newOpenLoop(t, nodes, targets)
+	var killed []leaderKill
 	for i := range kills {
-		killed = append(killed, l.kill(i%failoverShards))
+		killed = append(killed, l.killLeader(i%sharedShardCount))
 	}
 	sold := l.stop()
-	if got := audit(t, nodes[0].addresses, "failover"); int(got.Reserved) != len(sold) {
+	if got := reconcileStock(t, nodes[0].addresses, "failover"); int(got.Reserved) != len(sold) {
 		t.Errorf("%d reservations; %+v", len(sold), got)
 	}
 	t.Log(failoverTable(sold, killed))
 	for _, k := range killed {
-		if slow := k.slow(sold); slow != "" {
+		if slow := k.describeSlowFailover(sold); slow != "" {
 			t.Logf("kill at %v: %s", k.at.Round(time.Millisecond), slow)
 		}
 	}
-	for _, p := range l.pauses {
+	for _, p := range l.stalls {
 		t.Logf("the machine stood from %v to %v", p.from.Round(time.Millisecond), p.to.Round(time.Millisecond))
 	}
 }
 
 // failoverCluster starts the nodes, and the processes that requests go through.
-func failoverCluster(t *testing.T) (nodes, through []*process) {
+func failoverCluster(t *testing.T) (nodes, targets []*process) {
 	t.Helper()
 	nodes = sharedNodes(t)
-	for i := range int(numberFrom(t, failoverRoutersEnv, 0)) {
-		through = append(through, startRouter(t, fmt.Sprintf("r%d", i+1), "--join", nodes[0].Gossip))
+	for i := range int(numberFromEnv(t, failoverRoutersEnv, 0)) {
+		targets = append(targets, startRouter(t, fmt.Sprintf("r%d", i+1), "--join", nodes[0].Gossip))
 	}
-	if len(through) == 0 {
-		through = nodes
+	if len(targets) == 0 {
+		targets = nodes
 	}
-	return nodes, through
+	return nodes, targets
 }
 
 // purchase is a request that succeeded. Times are relative to the start of the load.
 type purchase struct {
-	shard        int
-	begun, ended time.Duration
+	shard              int
+	startedAt, endedAt time.Duration
 }
 
 // openLoop sends requests at a steady pace, answered or not, so that an outage does not
 // hide latencies.
 type openLoop struct {
-	t       *testing.T
-	nodes   []*process
-	through []*process // targets of the requests
-	began   time.Time
-	over    chan struct{}
-	pacer   sync.WaitGroup
-	clients sync.WaitGroup
+	t        *testing.T
+	nodes    []*process
+	targets  []*process // targets of the requests
+	began    time.Time
+	stopping chan struct{}
+	pacer    sync.WaitGroup
+	clients  sync.WaitGroup
 
-	mu     sync.Mutex
-	sold   []purchase
-	again  map[int]int // answers that were no success, by status; 0: none came
-	pauses []pause
+	mu               sync.Mutex
+	sold             []purchase
+	failuresByStatus map[int]int // answers that were no success, by status; 0: none came
+	stalls           []loadStall
 }
 
-// pause is a time in which this machine did not run the load: measurements around it say
+// loadStall is a time in which this machine did not run the load: measurements around it say
 // nothing about the cluster.
-type pause struct{ from, to time.Duration }
+type loadStall struct{ from, to time.Duration }
 
-// failoverPause is the shortest delay of the load that is recorded as a pause.
-const failoverPause = 100 * time.Millisecond
+// minLoadStall is the shortest delay of the load that is recorded as a pause.
+const minLoadStall = 100 * time.Millisecond
 
-func newOpenLoop(t *testing.T, nodes, through []*process) *openLoop {
-	l := &openLoop{t: t, nodes: nodes, through: through, began: time.Now(), over: make(chan struct{}), again: make(map[int]int)}
+func newOpenLoop(t *testing.T, nodes, targets []*process) *openLoop {
+	l := &openLoop{t: t, nodes: nodes, targets: targets, began: time.Now(), stopping: make(chan struct{}), failuresByStatus: make(map[int]int)}
 	l.pacer.Go(func() {
-		pace := time.NewTicker(failoverPace)
+		pace := time.NewTicker(openLoopInterval)
 		defer pace.Stop()
 		last := time.Duration(0)
 		for n := 0; ; n++ {
 			select {
-			case <-l.over:
+			case <-l.stopping:
 				return
 			case <-pace.C:
-				l.clients.Go(func() { l.buy(n) })
+				l.clients.Go(func() { l.reserve(n) })
 			}
 			now := time.Since(l.began)
-			if now-last > failoverPause {
+			if now-last > minLoadStall {
 				l.mu.Lock()
-				l.pauses = append(l.pauses, pause{last, now})
+				l.stalls = append(l.stalls, loadStall{last, now})
 				l.mu.Unlock()
 			}
 			last = now
@@ -124,32 +124,32 @@ func newOpenLoop(t *testing.T, nodes, through []*process) *openLoop {
 	return l
 }
 
-// buy reserves a unit, trying one process after the other.
-func (l *openLoop) buy(n int) {
+// reserve reserves a unit, trying one process after the other.
+func (l *openLoop) reserve(n int) {
 	begun := time.Since(l.began)
-	a, err := insist(l.through, n, clitest.Timeout, func(p *process) (apitest.Response, error) {
+	resp, err := sendWithRetries(l.targets, n, clitest.Timeout, func(p *process) (apitest.Response, error) {
 		body := map[string]any{"sku": "failover", "quantity": 1, "ttl_seconds": 3600}
-		a, err := apitest.Call(http.MethodPost, p.HTTP, "/v1/reservations", fmt.Sprintf("failover-%d", n), body)
-		if a.Status != http.StatusCreated {
+		resp, err := apitest.Call(http.MethodPost, p.HTTP, "/v1/reservations", fmt.Sprintf("failover-%d", n), body)
+		if resp.Status != http.StatusCreated {
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			l.again[a.Status]++
+			l.failuresByStatus[resp.Status]++
 		}
-		return a, err
+		return resp, err
 	})
-	match := reservationID.FindSubmatch(a.Body)
-	if err != nil || a.Status != http.StatusCreated || match == nil {
-		l.t.Errorf("request %d: %v %d %s", n, err, a.Status, a.Body)
+	match := reservationIDPattern.FindSubmatch(resp.Body)
+	if err != nil || resp.Status != http.StatusCreated || match == nil {
+		l.t.Errorf("request %d: %v %d %s", n, err, resp.Status, resp.Body)
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.sold = append(l.sold, purchase{shard: shardOfID(string(match[1])), begun: begun, ended: time.Since(l.began)})
+	l.sold = append(l.sold, purchase{shard: shardOfID(string(match[1])), startedAt: begun, endedAt: time.Since(l.began)})
 }
 
 // stop waits for all answers.
 func (l *openLoop) stop() []purchase {
-	close(l.over)
+	close(l.stopping)
 	l.pacer.Wait()
 	l.clients.Wait()
 	return l.sold
@@ -164,38 +164,38 @@ func shardOfID(id string) (shard int) {
 	return shard >> 4
 }
 
-// kill describes one kill.
-type kill struct {
-	at  time.Duration
-	led []int // shards that the killed node led
+// leaderKill describes one kill.
+type leaderKill struct {
+	at        time.Duration
+	ledShards []int // shards that the killed node led
 }
 
-// kill kills the leader of a shard, and restarts it after a while.
-func (l *openLoop) kill(shard int) kill {
+// killLeader kills the leader of a shard, and restarts it after a while.
+func (l *openLoop) killLeader(shard int) leaderKill {
 	<-time.After(failoverWindow)
-	leaders := l.leaders()
+	leaders := l.waitForLeaders()
 	victim := l.nodes[slices.IndexFunc(l.nodes, func(p *process) bool { return p.id == leaders[shard] })]
-	k := kill{at: time.Since(l.began)}
+	k := leaderKill{at: time.Since(l.began)}
 	victim.kill(l.t)
 	for s, leader := range leaders {
 		if leader == victim.id {
-			k.led = append(k.led, s)
+			k.ledShards = append(k.ledShards, s)
 		}
 	}
-	<-time.After(failoverSettled + failoverWindow)
+	<-time.After(electionTime + failoverWindow)
 	victim.start(l.t)
-	victim.ready(l.t)
-	<-time.After(failoverSettled) // its replicas catch up
+	victim.waitUntilReady(l.t)
+	<-time.After(electionTime) // its replicas catch up
 	return k
 }
 
-// leaders are the leaders of all shards, as a node knows them.
-func (l *openLoop) leaders() []string {
+// waitForLeaders are the leaders of all shards, as a node knows them.
+func (l *openLoop) waitForLeaders() []string {
 	var leaders []string
 	await.Eventually(l.t, "all shards have leaders", clitest.Timeout, func() error {
 		var view api.Cluster
 		apitest.MustCall(l.t, http.StatusOK, http.MethodGet, l.nodes[0].Ops, "/v1/cluster", "", nil).Decode(l.t, &view)
-		leaders = make([]string, failoverShards)
+		leaders = make([]string, sharedShardCount)
 		for _, s := range view.Shards {
 			if s.Leader == nil {
 				return fmt.Errorf("shard %d has none", s.Shard)
@@ -210,51 +210,51 @@ func (l *openLoop) leaders() []string {
 // failoverGoal is how soon a shard should sell again.
 const failoverGoal = 1500 * time.Millisecond
 
-// slow describes each shard around a kill after which one sold nothing for too long: the
+// describeSlowFailover describes each shard around a kill after which one sold nothing for too long: the
 // longest time without a success, and when it began.
-func (k kill) slow(sold []purchase) string {
+func (k leaderKill) describeSlowFailover(sold []purchase) string {
 	late := false
-	for _, s := range k.led {
-		late = late || untilSuccess(sold, s, k.at) > failoverGoal
+	for _, s := range k.ledShards {
+		late = late || timeUntilSuccess(sold, s, k.at) > failoverGoal
 	}
 	if !late {
 		return ""
 	}
-	text := fmt.Sprintf("it led %v;", k.led)
-	for s := range failoverShards {
+	text := fmt.Sprintf("it led %v;", k.ledShards)
+	for s := range sharedShardCount {
 		last, from, longest := k.at-failoverWindow, time.Duration(0), time.Duration(0)
-		in := ended(sold, last, k.at+2*failoverWindow, func(p purchase) bool { return p.shard == s })
-		slices.SortFunc(in, func(a, b purchase) int { return cmp.Compare(a.ended, b.ended) })
+		in := endedBetween(sold, last, k.at+2*failoverWindow, func(p purchase) bool { return p.shard == s })
+		slices.SortFunc(in, func(a, b purchase) int { return cmp.Compare(a.endedAt, b.endedAt) })
 		for _, p := range in {
-			if gap := p.ended - last; gap > longest {
+			if gap := p.endedAt - last; gap > longest {
 				from, longest = last, gap
 			}
-			last = p.ended
+			last = p.endedAt
 		}
 		text += fmt.Sprintf(" shard %d nothing for %v from %v on;", s, longest.Round(time.Millisecond), (from - k.at).Round(time.Millisecond))
 	}
 	return text
 }
 
-func failoverTable(sold []purchase, kills []kill) string {
-	slices.SortFunc(sold, func(a, b purchase) int { return cmp.Compare(a.begun, b.begun) })
-	var outages, whole, oneDead []float64
+func failoverTable(sold []purchase, kills []leaderKill) string {
+	slices.SortFunc(sold, func(a, b purchase) int { return cmp.Compare(a.startedAt, b.startedAt) })
+	var outages, allAlive, oneDead []float64
 	var others []float64
 	for _, k := range kills {
-		for _, s := range k.led {
-			outages = append(outages, untilSuccess(sold, s, k.at).Seconds())
+		for _, s := range k.ledShards {
+			outages = append(outages, timeUntilSuccess(sold, s, k.at).Seconds())
 		}
-		elsewhere := func(p purchase) bool { return !slices.Contains(k.led, p.shard) }
-		if len(k.led) < failoverShards {
-			before := ended(sold, k.at-failoverWindow, k.at, elsewhere)
-			after := ended(sold, k.at, k.at+failoverWindow, elsewhere)
+		elsewhere := func(p purchase) bool { return !slices.Contains(k.ledShards, p.shard) }
+		if len(k.ledShards) < sharedShardCount {
+			before := endedBetween(sold, k.at-failoverWindow, k.at, elsewhere)
+			after := endedBetween(sold, k.at, k.at+failoverWindow, elsewhere)
 			others = append(others, float64(len(after))/float64(len(before)))
 		}
-		whole = append(whole, latencies(begun(sold, k.at-failoverWindow, k.at))...)
-		oneDead = append(oneDead, latencies(begun(sold, k.at+failoverSettled, k.at+failoverSettled+failoverWindow))...)
+		allAlive = append(allAlive, latencies(startedBetween(sold, k.at-failoverWindow, k.at))...)
+		oneDead = append(oneDead, latencies(startedBetween(sold, k.at+electionTime, k.at+electionTime+failoverWindow))...)
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d kills of a leader at %.0f requests/s\n", len(kills), 1/failoverPace.Seconds())
+	fmt.Fprintf(&b, "%d kills of a leader at %.0f requests/s\n", len(kills), 1/openLoopInterval.Seconds())
 	fmt.Fprintf(&b, "%-58s %6s %8s %8s %8s %8s\n", "", "count", "least", "median", "p99", "most")
 	for _, row := range []struct {
 		name   string
@@ -262,7 +262,7 @@ func failoverTable(sold []purchase, kills []kill) string {
 	}{
 		{"until the next success on a shard of the killed node, s", outages},
 		{"sold by the other shards, after to before", others},
-		{"latency with all nodes, s", whole},
+		{"latency with all nodes, s", allAlive},
 		{"latency with one node dead, s", oneDead},
 	} {
 		v := row.values
@@ -276,29 +276,29 @@ func failoverTable(sold []purchase, kills []kill) string {
 	return b.String()
 }
 
-// untilSuccess is the time from a moment to the first success of a later request.
-func untilSuccess(sold []purchase, shard int, at time.Duration) time.Duration {
+// timeUntilSuccess is the time from a moment to the first success of a later request.
+func timeUntilSuccess(sold []purchase, shard int, at time.Duration) time.Duration {
 	first := time.Duration(-1)
 	for _, p := range sold {
-		if p.shard == shard && p.begun >= at && (first < 0 || p.ended < first) {
-			first = p.ended
+		if p.shard == shard && p.startedAt >= at && (first < 0 || p.endedAt < first) {
+			first = p.endedAt
 		}
 	}
 	return first - at
 }
 
-func ended(sold []purchase, from, to time.Duration, which func(purchase) bool) (in []purchase) {
+func endedBetween(sold []purchase, from, to time.Duration, match func(purchase) bool) (in []purchase) {
 	for _, p := range sold {
-		if from <= p.ended && p.ended < to && which(p) {
+		if from <= p.endedAt && p.endedAt < to && match(p) {
 			in = append(in, p)
 		}
 	}
 	return in
 }
 
-func begun(sold []purchase, from, to time.Duration) (in []purchase) {
+func startedBetween(sold []purchase, from, to time.Duration) (in []purchase) {
 	for _, p := range sold {
-		if from <= p.begun && p.begun < to {
+		if from <= p.startedAt && p.startedAt < to {
 			in = append(in, p)
 		}
 	}
@@ -309,7 +309,7 @@ func begun(sold []purchase, from, to time.Duration) (in []purchase) {
 func latencies(sold []purchase) []float64 {
 	took := make([]float64, len(sold))
 	for i, p := range sold {
-		took[i] = (p.ended - p.begun).Seconds()
+		took[i] = (p.endedAt - p.startedAt).Seconds()
 	}
 	return took
 }

@@ -52,7 +52,7 @@ func TestClientsTakeFastPath(t *testing.T) {
 		t.Run(language, func(t *testing.T) {
 			stub := startFastPathStub(t)
 			env := []string{"NODES=" + stub.url(), "CA=" + stub.authority}
-			f := folder{t: t, dir: filepath.Join(clientsDir, language), env: env}
+			f := shellDir{t: t, dir: filepath.Join(clientsDir, language), env: env}
 			f.run(script.command, []byte(script.source))
 			stub.expect(3, 2) // Node.js frees a connection too late for the very next request.
 		})

@@ -38,50 +38,50 @@ import (
 //	kill    the leader of shard 0 is killed first, if that was not done yet
 //	503     this answer comes instead, by a node or by another proxy; "503 for 2" has Retry-After
 //	200 B   the request is lost, and the response has status 200 and the body B
-//	slow    the request is delayed by slowRequest
+//	slow    the request is delayed by slowRequestDelay
 //	again   the fault before this one, for ever
 type faultyProxy struct {
 	*httptest.Server
 	t     *testing.T
 	nodes []*process
-	ops   bool
+	admin bool
 
-	mu     sync.Mutex
-	seen   int
-	faults []string
-	random []string // what happens when none is left
+	mu           sync.Mutex
+	requests     int
+	faults       []string
+	randomFaults []string // what happens when none is left
 }
 
-// slowRequest is longer than a client needs to detect an unresponsive node.
-const slowRequest = 600 * time.Millisecond
+// slowRequestDelay is longer than a client needs to detect an unresponsive node.
+const slowRequestDelay = 600 * time.Millisecond
 
 func newFaultyProxy(t *testing.T, nodes []*process, ops bool, faults []string) *faultyProxy {
-	p := &faultyProxy{t: t, nodes: nodes, ops: ops, faults: faults, random: []string{""}}
+	p := &faultyProxy{t: t, nodes: nodes, admin: ops, faults: faults, randomFaults: []string{""}}
 	p.Server = httptest.NewServer(p)
 	t.Cleanup(p.Close)
 	return p
 }
 
-// count is how many requests came.
-func (p *faultyProxy) count() int {
+// requestCount is how many requests came.
+func (p *faultyProxy) requestCount() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.seen
+	return p.requests
 }
 
-// oneIn has one of n requests meet one of these faults from now on.
-func (p *faultyProxy) oneIn(n int, faults ...string) {
+// injectRandomly has one of n requests meet one of these faults from now on.
+func (p *faultyProxy) injectRandomly(n int, faults ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.random = append(make([]string, (n-1)*len(faults)), faults...)
+	p.randomFaults = append(make([]string, (n-1)*len(faults)), faults...)
 }
 
-func (p *faultyProxy) next() (fault string) {
+func (p *faultyProxy) nextFault() (fault string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.seen++
+	p.requests++
 	if len(p.faults) == 0 {
-		return p.random[rand.IntN(len(p.random))]
+		return p.randomFaults[rand.IntN(len(p.randomFaults))]
 	}
 	fault = p.faults[0]
 	if len(p.faults) < 2 || p.faults[1] != "again" {
@@ -93,7 +93,7 @@ func (p *faultyProxy) next() (fault string) {
 // ServeHTTP implements http.Handler.
 func (p *faultyProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodHead { // The probes of a client meet no faults, and do not count as requests.
-		p.pass(w, r)
+		p.forward(w, r)
 		return
 	}
 	body, err := io.ReadAll(r.Body)
@@ -101,26 +101,26 @@ func (p *faultyProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler) // the client has left
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
-	switch fault := p.next(); fault {
+	switch fault := p.nextFault(); fault {
 	case "":
-		p.pass(w, r)
+		p.forward(w, r)
 	case "drop":
 		panic(http.ErrAbortHandler)
 	case "lose":
-		p.pass(httptest.NewRecorder(), r)
+		p.forward(httptest.NewRecorder(), r)
 		panic(http.ErrAbortHandler)
 	case "twice":
-		p.pass(httptest.NewRecorder(), r)
+		p.forward(httptest.NewRecorder(), r)
 		r.Body = io.NopCloser(bytes.NewReader(body))
-		p.pass(w, r)
+		p.forward(w, r)
 	case "cut":
-		p.pass(&firstLine{ResponseWriter: w}, r)
+		p.forward(&firstLineWriter{ResponseWriter: w}, r)
 	case "kill":
 		p.killLeader()
-		p.pass(w, r)
+		p.forward(w, r)
 	case "slow":
-		if sleep.For(r.Context(), slowRequest) {
-			p.pass(w, r)
+		if sleep.For(r.Context(), slowRequestDelay) {
+			p.forward(w, r)
 		}
 	default:
 		if foreignBody, ok := strings.CutPrefix(fault, "200 "); ok {
@@ -129,17 +129,17 @@ func (p *faultyProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		fault, late := strings.CutPrefix(fault, "late ")
 		if late {
-			p.pass(httptest.NewRecorder(), r)
+			p.forward(httptest.NewRecorder(), r)
 		}
-		refuse(w, fault, late)
+		writeErrorResponse(w, fault, late)
 	}
 }
 
-// pass sends a request on to a node that runs.
-func (p *faultyProxy) pass(w http.ResponseWriter, r *http.Request) {
-	at := p.running()[0].HTTP
-	if p.ops {
-		at = p.running()[0].Ops
+// forward sends a request on to a node that runs.
+func (p *faultyProxy) forward(w http.ResponseWriter, r *http.Request) {
+	at := p.runningNodes()[0].HTTP
+	if p.admin {
+		at = p.runningNodes()[0].Ops
 	}
 	proxy := &httputil.ReverseProxy{FlushInterval: -1, Rewrite: func(r *httputil.ProxyRequest) {
 		r.Out.URL.Scheme, r.Out.URL.Host = "http", at
@@ -147,9 +147,9 @@ func (p *faultyProxy) pass(w http.ResponseWriter, r *http.Request) {
 	proxy.ServeHTTP(w, r)
 }
 
-func (p *faultyProxy) running() (all []*process) {
+func (p *faultyProxy) runningNodes() (all []*process) {
 	for _, n := range p.nodes {
-		if n.running() {
+		if n.isRunning() {
 			all = append(all, n)
 		}
 	}
@@ -157,7 +157,7 @@ func (p *faultyProxy) running() (all []*process) {
 }
 
 func (p *faultyProxy) killLeader() {
-	nodes := p.running()
+	nodes := p.runningNodes()
 	if len(nodes) < len(p.nodes) {
 		return
 	}
@@ -177,8 +177,8 @@ func (p *faultyProxy) killLeader() {
 	}
 }
 
-// refuse answers with "STATUS" or "STATUS for SECONDS": nodes with a problem, and proxies in their own way.
-func refuse(w http.ResponseWriter, fault string, byProxy bool) {
+// writeErrorResponse answers with "STATUS" or "STATUS for SECONDS": nodes with a problem, and proxies in their own way.
+func writeErrorResponse(w http.ResponseWriter, fault string, byProxy bool) {
 	status, seconds, waits := strings.Cut(fault, " for ")
 	if waits {
 		w.Header().Set("Retry-After", seconds)
@@ -198,11 +198,11 @@ func refuse(w http.ResponseWriter, fault string, byProxy bool) {
 	_, _ = io.WriteString(w, body)
 }
 
-// firstLine ends the connection after the first line of an answer.
-type firstLine struct{ http.ResponseWriter }
+// firstLineWriter ends the connection after the first line of an answer.
+type firstLineWriter struct{ http.ResponseWriter }
 
 // Write implements io.Writer.
-func (l *firstLine) Write(text []byte) (int, error) {
+func (l *firstLineWriter) Write(text []byte) (int, error) {
 	first, _, whole := bytes.Cut(text, []byte("\n"))
 	if !whole {
 		return l.ResponseWriter.Write(text)
@@ -213,7 +213,7 @@ func (l *firstLine) Write(text []byte) (int, error) {
 }
 
 // Unwrap tells the proxy how to flush.
-func (l *firstLine) Unwrap() http.ResponseWriter { return l.ResponseWriter }
+func (l *firstLineWriter) Unwrap() http.ResponseWriter { return l.ResponseWriter }
 
 // webhook is a request that "stockade events" posted.
 type webhook struct {
@@ -222,8 +222,8 @@ type webhook struct {
 	Body    string            `json:"body"`
 }
 
-// postedWebhook has the command post an event to this test.
-func postedWebhook(t *testing.T, node *process) *webhook {
+// captureWebhook has the command post an event to this test.
+func captureWebhook(t *testing.T, node *process) *webhook {
 	t.Helper()
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/hook-"+strings.ToLower(filepath.Base(t.Name())), "", map[string]any{"on_hand": 1})
 	posted, secret := make(chan *webhook, 1), "whsec_"+base64.StdEncoding.EncodeToString(bytes.Repeat([]byte("key"), 8))
@@ -259,8 +259,8 @@ func postedWebhook(t *testing.T, node *process) *webhook {
 	return nil
 }
 
-// given is what a client is given to verify.
-func (h *webhook) given(kind string) *webhook {
+// variant is what a client is given to verify.
+func (h *webhook) variant(kind string) *webhook {
 	changed := *h
 	if secret, forged := strings.CutPrefix(kind, "forged "); forged { // by somebody who hopes that the shop has set none
 		_, changed.Secret, _ = strings.Cut(secret, "for ")

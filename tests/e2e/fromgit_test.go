@@ -15,9 +15,9 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// TestFromGit installs each client from this repository with the commands in its README, and runs the first program
+// TestInstallClientsFromGit installs each client from this repository with the commands in its README, and runs the first program
 // of that README twice. It also runs the JavaScript sample of the root README.
-func TestFromGit(t *testing.T) {
+func TestInstallClientsFromGit(t *testing.T) {
 	nodes := sharedNodes(t)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/demo-git", "", map[string]any{"on_hand": 100})
 	served := serveRepository(t)
@@ -29,7 +29,7 @@ func TestFromGit(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			needClients(t)
-			f := folder{t: t, dir: t.TempDir(), env: served}
+			f := shellDir{t: t, dir: t.TempDir(), env: served}
 			// The cluster is shared, so each client needs its own idempotency keys.
 			local := strings.NewReplacer("HOST", "git.invalid", "127.0.0.1:8400", nodes[0].HTTP, "demo", "demo-git", "order-", "git-"+c.name+"-")
 			save := func(program string) {

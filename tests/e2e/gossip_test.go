@@ -16,8 +16,8 @@ import (
 func startRouter(t *testing.T, id string, args ...string) *process {
 	t.Helper()
 	p := newRouter(t, id, args...)
-	p.startFor(t)
-	p.ready(t)
+	p.startWithCleanup(t)
+	p.waitUntilReady(t)
 	return p
 }
 
@@ -43,15 +43,15 @@ func TestMovedNodeIsFound(t *testing.T) {
 	}
 	moved.addresses = addresses{}
 	moved.start(t)
-	moved.ready(t)
+	moved.waitUntilReady(t)
 	for _, p := range []*process{nodes[0], nodes[1], router} {
 		await.Eventually(t, p.id+" finds the node that moved", clitest.Timeout, func() error {
 			var c api.Cluster
-			answer, err := apitest.Call(http.MethodGet, p.Ops, "/v1/cluster", "", nil)
+			resp, err := apitest.Call(http.MethodGet, p.Ops, "/v1/cluster", "", nil)
 			if err != nil {
 				return err
 			}
-			answer.Decode(t, &c)
+			resp.Decode(t, &c)
 			for _, n := range c.Nodes {
 				if n.ID == moved.id && n.Alive && n.Peer == moved.Peer && n.HTTP == moved.HTTP {
 					return nil
@@ -60,7 +60,7 @@ func TestMovedNodeIsFound(t *testing.T) {
 			return fmt.Errorf("it sees %+v", c.Nodes)
 		})
 	}
-	agree(t, nodes)
+	checkReplicasAgree(t, nodes)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/moved", "", map[string]any{"on_hand": 10})
 	apitest.ReserveOne(t, router.HTTP, "moved", "through-a-router")
 	apitest.ReserveOne(t, moved.HTTP, "moved", "through-the-node")

@@ -103,7 +103,7 @@ func TestHAProxyForwardsDisconnects(t *testing.T) {
 	connected := sendReserve(t, front, body)
 	waitForWaitQueue(t, node, sku, 2)
 	_ = abandoned.Close()
-	await.Eventually(t, "a router notices the disconnect", backWithin, func() error {
+	await.Eventually(t, "a router notices the disconnect", recoveryTimeout, func() error {
 		for _, router := range routers {
 			if metricSum(t, router.Ops, `code="client-gone",operation="reserve"`) > 0 {
 				return nil
@@ -115,7 +115,7 @@ func TestHAProxyForwardsDisconnects(t *testing.T) {
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, node.Ops, "/v1/skus/"+sku+"/restock", sku, map[string]any{"quantity": 2})
 	expectStatus(t, connected, http.StatusCreated)
 	await.Eventually(t, "only the connected client keeps a unit", clitest.Timeout, func() error {
-		return expectCount(audit(t, node.addresses, sku).Reserved, 1)
+		return expectCount(reconcileStock(t, node.addresses, sku).Reserved, 1)
 	})
 	for lines := bufio.NewScanner(events.Body); !strings.Contains(lines.Text(), string(api.EventReserved)); {
 		if !lines.Scan() {
@@ -276,7 +276,7 @@ func sendReserve(t *testing.T, address, body string) net.Conn {
 // expectStatus reads a response from a connection and checks its status.
 func expectStatus(t *testing.T, conn net.Conn, want int) {
 	t.Helper()
-	_ = conn.SetReadDeadline(time.Now().Add(2 * backWithin))
+	_ = conn.SetReadDeadline(time.Now().Add(2 * recoveryTimeout))
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {
 		t.Fatalf("want a response with status %d, got %v", want, err)
@@ -341,7 +341,7 @@ func TestHAProxy(t *testing.T) {
 	for sku, units := range map[string]int{"haproxy": 1_000_000, "haproxy-none": 0} {
 		apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": units})
 	}
-	sold := sellOnce(t, front, "haproxy", func() {
+	sold := reserveWithoutRetries(t, front, "haproxy", func() {
 		var waiting sync.WaitGroup
 		for range 4 { // some of them at the router that stops
 			waiting.Go(func() {
@@ -354,15 +354,15 @@ func TestHAProxy(t *testing.T) {
 		routers[0].restart(t)
 		waiting.Wait()
 	})
-	sold += sellWhile(t, client.Config{Nodes: []string{front}, FixedNodes: true}, "haproxy", func(sold *atomic.Int64) {
+	sold += reserveWithClient(t, client.Config{Nodes: []string{front}, FixedNodes: true}, "haproxy", func(sold *atomic.Int64) {
 		for _, p := range []*process{routers[0], nodes[0]} {
-			atLeast(t, sold, sold.Load()+200)
+			waitForReservations(t, sold, sold.Load()+200)
 			p.kill(t)
-			atLeast(t, sold, sold.Load()+200)
+			waitForReservations(t, sold, sold.Load()+200)
 			startAll(t, []*process{p})
 		}
 	})
-	if got := audit(t, nodes[1].addresses, "haproxy"); got.Reserved != sold {
+	if got := reconcileStock(t, nodes[1].addresses, "haproxy"); got.Reserved != sold {
 		t.Errorf("%d were sold; %+v", sold, got.Sums)
 	}
 }
@@ -379,6 +379,6 @@ func startHAProxy(t *testing.T, host, authority string, routers []*process, edit
 	if out, err := exec.Command("haproxy", "-c", "-q", "-f", path).CombinedOutput(); err != nil {
 		t.Fatalf("haproxy -c: %v\n%s", err, out)
 	}
-	startOther(t, exec.Command("haproxy", "-db", "-f", path), front, "/v1/nodes")
+	startServer(t, exec.Command("haproxy", "-db", "-f", path), front, "/v1/nodes")
 	return front
 }

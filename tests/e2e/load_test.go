@@ -16,9 +16,9 @@ import (
 	"stockade/router/client"
 )
 
-// sellOnce reserves single units until meanwhile returns, and gives how many. No request is sent
+// reserveWithoutRetries reserves single units until meanwhile returns, and gives how many. No request is sent
 // twice, and none may fail.
-func sellOnce(t *testing.T, addr, sku string, meanwhile func()) int64 {
+func reserveWithoutRetries(t *testing.T, addr, sku string, during func()) int64 {
 	t.Helper()
 	var sold atomic.Int64
 	over := make(chan struct{})
@@ -29,11 +29,11 @@ func sellOnce(t *testing.T, addr, sku string, meanwhile func()) int64 {
 				select {
 				case <-over:
 					return
-				case <-time.After(callerPause):
+				case <-time.After(reservePause):
 				}
-				a, err := apitest.Call(http.MethodPost, addr, "/v1/reservations", "", map[string]any{"sku": sku, "quantity": 1, "ttl_seconds": 3600, "wait_ms": 20_000}) // for a busy machine
-				if err != nil || a.Status != http.StatusCreated {
-					t.Errorf("a reservation: %d %s, %v", a.Status, a.Body, err)
+				resp, err := apitest.Call(http.MethodPost, addr, "/v1/reservations", "", map[string]any{"sku": sku, "quantity": 1, "ttl_seconds": 3600, "wait_ms": 20_000}) // for a busy machine
+				if err != nil || resp.Status != http.StatusCreated {
+					t.Errorf("a reservation: %d %s, %v", resp.Status, resp.Body, err)
 					return
 				}
 				sold.Add(1)
@@ -43,17 +43,17 @@ func sellOnce(t *testing.T, addr, sku string, meanwhile func()) int64 {
 	func() {
 		defer callers.Wait() // also when the test ends in it
 		defer close(over)
-		meanwhile()
+		during()
 	}()
 	return sold.Load()
 }
 
-// callerPause is what a caller who was refused waits.
-const callerPause = 10 * time.Millisecond
+// reservePause is what a caller who was refused waits.
+const reservePause = 10 * time.Millisecond
 
-// sellWhile reserves single units through a Go client until meanwhile returns, and gives how
+// reserveWithClient reserves single units through a Go client until meanwhile returns, and gives how
 // many it got. No call may fail, but for lack of stock.
-func sellWhile(t *testing.T, cfg client.Config, sku string, meanwhile func(sold *atomic.Int64)) int64 {
+func reserveWithClient(t *testing.T, cfg client.Config, sku string, during func(sold *atomic.Int64)) int64 {
 	t.Helper()
 	cfg.Timeout = clitest.Timeout
 	c, err := client.New(cfg)
@@ -72,7 +72,7 @@ func sellWhile(t *testing.T, cfg client.Config, sku string, meanwhile func(sold 
 				case err == nil:
 					sold.Add(1)
 				case errors.Is(err, client.InsufficientStock):
-					<-time.After(callerPause)
+					<-time.After(reservePause)
 				default:
 					t.Errorf("caller %d: %v", i, err)
 					return
@@ -83,13 +83,13 @@ func sellWhile(t *testing.T, cfg client.Config, sku string, meanwhile func(sold 
 	func() {
 		defer callers.Wait() // also when the test ends in it
 		defer over.Store(true)
-		meanwhile(&sold)
+		during(&sold)
 	}()
 	return sold.Load()
 }
 
-// atLeast waits until so many were sold.
-func atLeast(t *testing.T, sold *atomic.Int64, want int64) {
+// waitForReservations waits until so many were sold.
+func waitForReservations(t *testing.T, sold *atomic.Int64, want int64) {
 	t.Helper()
 	await.Eventually(t, "sales go on", clitest.Timeout, func() error {
 		if n := sold.Load(); n < want {

@@ -9,14 +9,14 @@ import (
 	"testing"
 )
 
-// machineDisk is the size of a machine's disk, which is in memory: syncs of a busy machine would be faults of their own.
-const machineDisk = "1g"
+// machineDiskSize is the size of a machine's disk, which is in memory: syncs of a busy machine would be faults of their own.
+const machineDiskSize = "1g"
 
 // machines are computers of their own for processes: each has an address in one network, whose links can be cut, and
 // a disk that can be full.
 type machines struct {
-	t       *testing.T
-	network string // the beginning of their addresses
+	t             *testing.T
+	addressPrefix string // the beginning of their addresses
 }
 
 // newMachines makes the network. It needs one of its own around it, so that nothing else on this machine changes and
@@ -26,12 +26,12 @@ func newMachines(t *testing.T) *machines {
 	if lo, err := net.InterfaceByName("lo"); err != nil || lo.Flags&net.FlagUp != 0 {
 		t.Skip("makes networks and disks, in a namespace of its own: make chaos, as root")
 	}
-	m := &machines{t: t, network: "10.77.0."}
+	m := &machines{t: t, addressPrefix: "10.77.0."}
 	m.sh(`mount -t tmpfs tmpfs /run
 		ip link set lo up
 		ip link add br0 type bridge
 		ip addr add $0 dev br0
-		ip link set br0 up`, m.network+"254/24")
+		ip link set br0 up`, m.addressPrefix+"254/24")
 	return m
 }
 
@@ -43,8 +43,8 @@ func (m *machines) sh(script string, args ...string) {
 	}
 }
 
-// put gives a process the machine with the address that it listens at.
-func (m *machines) put(p *process, n string) {
+// place gives a process the machine with the address that it listens at.
+func (m *machines) place(p *process, n string) {
 	m.t.Helper()
 	m.sh(`ip netns add $0
 		ip link add v$0 type veth peer name eth0 netns $0
@@ -53,22 +53,22 @@ func (m *machines) put(p *process, n string) {
 		ip -n $0 link set eth0 up
 		ip -n $0 link set lo up
 		mkdir -p $2
-		mount -t tmpfs -o size=$3 tmpfs $2`, "m"+n, m.network+n, p.data(), machineDisk)
-	m.t.Cleanup(func() { m.sh("umount -l $0", p.data()) })
+		mount -t tmpfs -o size=$3 tmpfs $2`, "m"+n, m.addressPrefix+n, p.dataDir(), machineDiskSize)
+	m.t.Cleanup(func() { m.sh("umount -l $0", p.dataDir()) })
 	// The kernel shares out processors by session: on a busy machine those in one would starve together.
-	p.within = []string{"nsenter", "--net=/run/netns/m" + n, "setsid"}
+	p.commandPrefix = []string{"nsenter", "--net=/run/netns/m" + n, "setsid"}
 }
 
 // firewall changes what a process's machine drops: nobody else notices but by silence.
 func (m *machines) firewall(p *process, rules ...string) {
 	m.t.Helper()
 	for _, rule := range rules {
-		m.sh(strings.Join(p.within[:2], " ") + " iptables -w " + rule)
+		m.sh(strings.Join(p.commandPrefix[:2], " ") + " iptables -w " + rule)
 	}
 }
 
-// cut drops what comes from and goes to these addresses, or all if there are none.
-func (m *machines) cut(p *process, from ...string) {
+// dropTraffic drops what comes from and goes to these addresses, or all if there are none.
+func (m *machines) dropTraffic(p *process, from ...string) {
 	m.t.Helper()
 	if len(from) == 0 {
 		m.firewall(p, "-A INPUT -i eth0 -j DROP", "-A OUTPUT -o eth0 -j DROP")
@@ -78,13 +78,13 @@ func (m *machines) cut(p *process, from ...string) {
 	}
 }
 
-func (m *machines) join(p *process) {
+func (m *machines) restoreTraffic(p *process) {
 	m.t.Helper()
 	m.firewall(p, "-F")
 }
 
-// host is the address of a process's machine.
-func host(p *process) string {
+// hostOf is the address of a process's machine.
+func hostOf(p *process) string {
 	h, _, _ := net.SplitHostPort(p.HTTP)
 	return h
 }
@@ -93,29 +93,29 @@ func host(p *process) string {
 func (m *machines) copyDisk(p *process) (dir string) {
 	m.t.Helper()
 	dir = m.t.TempDir()
-	m.sh("cp -a $0/. $1", p.data(), dir)
+	m.sh("cp -a $0/. $1", p.dataDir(), dir)
 	return dir
 }
 
-// putBack replaces a disk by a copy, or by an empty one.
-func (m *machines) putBack(p *process, dir string) {
+// replaceDisk replaces a disk by a copy, or by an empty one.
+func (m *machines) replaceDisk(p *process, dir string) {
 	m.t.Helper()
-	m.sh("find $0 -mindepth 1 -delete", p.data())
+	m.sh("find $0 -mindepth 1 -delete", p.dataDir())
 	if dir != "" {
-		m.sh("cp -a $1/. $0", p.data(), dir)
+		m.sh("cp -a $1/. $0", p.dataDir(), dir)
 	}
 }
 
-// fill leaves a disk with so many free kilobytes.
-func (m *machines) fill(p *process, free string) {
+// fillDisk leaves a disk with so many free kilobytes.
+func (m *machines) fillDisk(p *process, freeKB string) {
 	m.t.Helper()
 	m.sh(`left=$(df -k --output=avail $0 | tail -1); n=$((left - $1))
-		[ $n -le 0 ] || head -c ${n}K /dev/zero >>$0/ballast || true`, p.data(), free)
+		[ $n -le 0 ] || head -c ${n}K /dev/zero >>$0/ballast || true`, p.dataDir(), freeKB)
 }
 
-func (m *machines) empty(p *process) {
+func (m *machines) freeDisk(p *process) {
 	m.t.Helper()
-	if err := os.Remove(filepath.Join(p.data(), "ballast")); err != nil {
+	if err := os.Remove(filepath.Join(p.dataDir(), "ballast")); err != nil {
 		m.t.Error(err)
 	}
 }

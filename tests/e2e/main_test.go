@@ -52,7 +52,7 @@ func runTests(m *testing.M) (code int, err error) {
 		return 1, err
 	}
 	code = m.Run()
-	shared.end()
+	shared.shutDown()
 	return code, os.RemoveAll(dir)
 }
 

@@ -24,44 +24,44 @@ const membersLiveEnv = "MEMBERS_LIVE"
 // while one loses its disk and is replaced, and while all are restarted. Each request gets its unit. It shows how
 // long each change takes and what clients notice; these times mean something on an idle machine only.
 func TestMembersUnderLoad(t *testing.T) {
-	live := int(askedFor(t, membersLiveEnv, "members"))
+	live := int(numberFromEnvOrSkip(t, membersLiveEnv, "members"))
 	dir, network := t.TempDir(), clitest.LoopbackPrefix()
 	var all []*process
 	for _, n := range []string{"1", "2", "3", "4", "5"} {
 		all = append(all, newNode(dir, network, n))
 	}
 	for _, p := range all[:3] {
-		p.startFor(t)
+		p.startWithCleanup(t)
 	}
 	startAll(t, all[:3])
 	t.Setenv("STOCKADE_OPS_URL", "http://"+all[0].Ops)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, all[0].Ops, "/v1/skus/failover", "", map[string]any{"on_hand": 100_000_000})
-	fillUp(t, all[0], api.ReserveRequest{SKU: "failover", Quantity: 1, TTLSeconds: 3600}, live/1000)
+	reserveThousands(t, all[0], api.ReserveRequest{SKU: "failover", Quantity: 1, TTLSeconds: 3600}, live/1000)
 
-	m := &memberLoad{openLoop: newOpenLoop(t, all[:3], all[:3]), t: t}
-	m.phase("nothing changes", func() { <-time.After(failoverWindow) })
-	m.phase("one shard becomes six", func() {
+	m := &membershipLoad{openLoop: newOpenLoop(t, all[:3], all[:3]), t: t}
+	m.runPhase("nothing changes", func() { <-time.After(failoverWindow) })
+	m.runPhase("one shard becomes six", func() {
 		if r := runCommand(t, "cluster", "split", "--yes"); r.Code != clitest.ExitOK {
 			t.Fatal(r.Stderr)
 		}
 		<-time.After(failoverWindow)
 	})
-	m.phase("3 nodes become 5", func() {
+	m.runPhase("3 nodes become 5", func() {
 		for _, p := range all[3:] {
-			p.startFor(t)
-			p.ready(t)
+			p.startWithCleanup(t)
+			p.waitUntilReady(t)
 		}
 	})
-	m.phase("5 nodes become 3", func() {
+	m.runPhase("5 nodes become 3", func() {
 		for _, p := range all[3:] {
-			m.cluster("remove", p.id)
+			m.runNodeCommand("remove", p.id)
 			p.wait(t)
 		}
 	})
-	m.phase("a node is replaced", func() {
+	m.runPhase("a node is replaced", func() {
 		lost := all[2]
 		lost.kill(t)
-		if err := os.RemoveAll(lost.data()); err != nil {
+		if err := os.RemoveAll(lost.dataDir()); err != nil {
 			t.Fatal(err)
 		}
 		await.Eventually(t, "the node is missed", clitest.Timeout, func() error {
@@ -70,55 +70,55 @@ func TestMembersUnderLoad(t *testing.T) {
 			}
 			return nil
 		})
-		lost.startFor(t)
-		lost.ready(t)
+		lost.startWithCleanup(t)
+		lost.waitUntilReady(t)
 	})
-	m.phase("all nodes are restarted", func() {
+	m.runPhase("all nodes are restarted", func() {
 		for _, p := range all[:3] {
-			m.cluster("drain", p.id)
+			m.runNodeCommand("drain", p.id)
 			p.signal(t, syscall.SIGTERM)
 			p.wait(t)
-			p.startFor(t)
-			p.ready(t)
-			m.cluster("undrain", p.id)
+			p.startWithCleanup(t)
+			p.waitUntilReady(t)
+			m.runNodeCommand("undrain", p.id)
 		}
 	})
 	sold := m.stop()
-	if got := audit(t, all[0].addresses, "failover"); int(got.Reserved) != len(sold)+live {
+	if got := reconcileStock(t, all[0].addresses, "failover"); int(got.Reserved) != len(sold)+live {
 		t.Errorf("%d reservations; %+v", len(sold)+live, got)
 	}
-	t.Log(m.table(sold))
+	t.Log(m.formatTable(sold))
 }
 
-// fillUp makes thousands of reservations.
-func fillUp(t *testing.T, at *process, one api.ReserveRequest, thousands int) {
+// reserveThousands makes thousands of reservations.
+func reserveThousands(t *testing.T, at *process, testCase api.ReserveRequest, thousands int) {
 	t.Helper()
 	for range thousands {
-		apitest.MustCall(t, http.StatusOK, http.MethodPost, at.HTTP, "/v1/reservations/batch", "", thousandOf(one))
+		apitest.MustCall(t, http.StatusOK, http.MethodPost, at.HTTP, "/v1/reservations/batch", "", batchOfThousand(testCase))
 	}
 }
 
-func thousandOf(one api.ReserveRequest) api.ReserveBatchRequest {
-	return api.ReserveBatchRequest{Reservations: slices.Repeat([]api.ReserveBatchItem{{ReserveRequest: one}}, 1000)}
+func batchOfThousand(testCase api.ReserveRequest) api.ReserveBatchRequest {
+	return api.ReserveBatchRequest{Reservations: slices.Repeat([]api.ReserveBatchItem{{ReserveRequest: testCase}}, 1000)}
 }
 
-// memberLoad is a load with the changes of the cluster during it.
-type memberLoad struct {
+// membershipLoad is a load with the changes of the cluster during it.
+type membershipLoad struct {
 	*openLoop
 	t      *testing.T
-	phases []phase
+	phases []loadPhase
 }
 
-type phase struct {
-	name     string
-	from, to time.Duration
-	again    map[int]int
+type loadPhase struct {
+	name             string
+	from, to         time.Duration
+	failuresByStatus map[int]int
 }
 
-// phase makes a change, and waits until all replicas and leaders are where they shall be.
-func (m *memberLoad) phase(name string, change func()) {
-	p := phase{name: name, from: time.Since(m.began), again: make(map[int]int)}
-	before := m.retried()
+// runPhase makes a change, and waits until all replicas and leaders are where they shall be.
+func (m *membershipLoad) runPhase(name string, change func()) {
+	p := loadPhase{name: name, from: time.Since(m.began), failuresByStatus: make(map[int]int)}
+	before := m.failureCounts()
 	change()
 	await.Eventually(m.t, name+": done", clitest.Timeout, func() error {
 		var left api.Operations
@@ -131,48 +131,48 @@ func (m *memberLoad) phase(name string, change func()) {
 		return nil
 	})
 	p.to = time.Since(m.began)
-	for status, n := range m.retried() {
+	for status, n := range m.failureCounts() {
 		if n -= before[status]; n > 0 {
-			p.again[status] = n
+			p.failuresByStatus[status] = n
 		}
 	}
 	m.phases = append(m.phases, p)
 }
 
-// retried counts the answers so far that were no success.
-func (m *memberLoad) retried() map[int]int {
+// failureCounts counts the answers so far that were no success.
+func (m *membershipLoad) failureCounts() map[int]int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return maps.Clone(m.again)
+	return maps.Clone(m.failuresByStatus)
 }
 
-// cluster runs a command that changes a node, and waits until that is done.
-func (m *memberLoad) cluster(command, node string) {
+// runNodeCommand runs a command that changes a node, and waits until that is done.
+func (m *membershipLoad) runNodeCommand(command, node string) {
 	await.Eventually(m.t, command+" "+node, clitest.Timeout, func() error {
-		if r := runCommand(m.t, "cluster", command, node, "--wait", "--ops-url", "http://"+m.other(node).Ops); r.Code != clitest.ExitOK {
+		if r := runCommand(m.t, "cluster", command, node, "--wait", "--ops-url", "http://"+m.otherRunningNode(node).Ops); r.Code != clitest.ExitOK {
 			return fmt.Errorf("%s", r.Stderr)
 		}
 		return nil
 	})
 }
 
-// other is a node that runs and is not the named one.
-func (m *memberLoad) other(node string) *process {
-	return m.nodes[slices.IndexFunc(m.nodes, func(p *process) bool { return p.id != node && p.running() })]
+// otherRunningNode is a node that runs and is not the named one.
+func (m *membershipLoad) otherRunningNode(node string) *process {
+	return m.nodes[slices.IndexFunc(m.nodes, func(p *process) bool { return p.id != node && p.isRunning() })]
 }
 
-func (m *memberLoad) table(sold []purchase) string {
+func (m *membershipLoad) formatTable(sold []purchase) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%.0f requests/s\n", 1/failoverPace.Seconds())
+	fmt.Fprintf(&b, "%.0f requests/s\n", 1/openLoopInterval.Seconds())
 	fmt.Fprintf(&b, "%-24s %8s %14s %10s %10s  %s\n", "", "took, s", "worst second", "p99, s", "most, s", "tried again, by status")
 	for _, p := range m.phases {
-		took := latencies(begun(sold, p.from, p.to))
+		took := latencies(startedBetween(sold, p.from, p.to))
 		slices.Sort(took)
 		worst := len(sold)
 		for at := p.from; at+time.Second <= p.to; at += 100 * time.Millisecond {
-			worst = min(worst, len(begun(sold, at, at+time.Second)), len(ended(sold, at, at+time.Second, func(purchase) bool { return true })))
+			worst = min(worst, len(startedBetween(sold, at, at+time.Second)), len(endedBetween(sold, at, at+time.Second, func(purchase) bool { return true })))
 		}
-		fmt.Fprintf(&b, "%-24s %8.1f %14d %10.4f %10.4f  %v\n", p.name, (p.to - p.from).Seconds(), worst, took[len(took)*99/100], took[len(took)-1], p.again)
+		fmt.Fprintf(&b, "%-24s %8.1f %14d %10.4f %10.4f  %v\n", p.name, (p.to - p.from).Seconds(), worst, took[len(took)*99/100], took[len(took)-1], p.failuresByStatus)
 	}
 	return b.String()
 }

@@ -84,15 +84,15 @@ func operationsCommands(t *testing.T) []string {
 // selects the machine for the lines that follow, and each machine is a loopback address. Servers
 // keep running in the background, and the test stands in for systemctl.
 func TestOperations(t *testing.T) {
-	o := &operator{t: t, root: t.TempDir(), network: clitest.LoopbackPrefix(), path: filepath.Dir(currentBinary(t)) + ":" + os.Getenv("PATH"), services: make(map[string]*process)}
+	o := &operator{t: t, root: t.TempDir(), addressPrefix: clitest.LoopbackPrefix(), pathEnv: filepath.Dir(currentBinary(t)) + ":" + os.Getenv("PATH"), services: make(map[string]*process)}
 	for _, line := range operationsCommands(t) {
-		o.do(line)
+		o.runLine(line)
 	}
-	if len(o.services) != 6 || o.ran < 12 {
-		t.Errorf("%d services and %d other commands: do the pages still look like that?", len(o.services), o.ran)
+	if len(o.services) != 6 || o.commandsRun < 12 {
+		t.Errorf("%d services and %d other commands: do the pages still look like that?", len(o.services), o.commandsRun)
 	}
 	for _, p := range o.services {
-		if !p.running() { // it was removed
+		if !p.isRunning() { // it was removed
 			continue
 		}
 		await.Eventually(t, p.id+" takes over that there is one gossip key again", clitest.Timeout, func() error {
@@ -106,34 +106,34 @@ func TestOperations(t *testing.T) {
 
 // operator follows the pages.
 type operator struct {
-	t        *testing.T
-	root     string // replaces / of the machines
-	network  string // and this for 10.0.0.
-	path     string
-	at       string // the machine
-	services map[string]*process
-	ran      int
+	t             *testing.T
+	root          string // replaces / of the machines
+	addressPrefix string // and this for 10.0.0.
+	pathEnv       string
+	machine       string // the machine
+	services      map[string]*process
+	commandsRun   int
 }
 
-func (o *operator) do(line string) {
+func (o *operator) runLine(line string) {
 	o.t.Helper()
-	text := strings.NewReplacer("10.0.0.", o.network, "/etc/stockade", o.root+"/etc", "/var/backups", o.root, "/var/lib/stockade", filepath.Join(o.root, "data", o.at)).Replace(line)
+	text := strings.NewReplacer("10.0.0.", o.addressPrefix, "/etc/stockade", o.root+"/etc", "/var/backups", o.root, "/var/lib/stockade", filepath.Join(o.root, "data", o.machine)).Replace(line)
 	switch {
 	case strings.HasPrefix(line, "# on "):
-		o.at = strings.TrimPrefix(line, "# on ")
+		o.machine = strings.TrimPrefix(line, "# on ")
 	case strings.HasPrefix(line, "export "):
 		name, v, _ := strings.Cut(strings.TrimPrefix(text, "export "), "=")
 		o.t.Setenv(name, v) // nodes and routers have a flag, which is stronger
 	case strings.HasPrefix(line, "stockade node "), strings.HasPrefix(line, "stockade router "):
-		p := &process{id: o.at, dir: filepath.Join(o.root, "at", o.at), args: strings.Fields(text)[1:]}
-		p.startFor(o.t)
-		o.services[o.at] = p
+		p := &process{id: o.machine, dir: filepath.Join(o.root, "at", o.machine), args: strings.Fields(text)[1:]}
+		p.startWithCleanup(o.t)
+		o.services[o.machine] = p
 	case strings.HasPrefix(line, "systemctl "):
 		o.systemctl(strings.Fields(line)[1:])
 	default:
-		o.ran++
+		o.commandsRun++
 		cmd := exec.Command("sh", "-c", text)
-		cmd.Env = append(os.Environ(), "PATH="+o.path)
+		cmd.Env = append(os.Environ(), "PATH="+o.pathEnv)
 		if out, err := cmd.CombinedOutput(); err != nil { // once: an operator does not try it again either
 			o.t.Fatalf("%s: %v: %s", line, err, out)
 		}
@@ -142,7 +142,7 @@ func (o *operator) do(line string) {
 
 func (o *operator) systemctl(args []string) {
 	o.t.Helper()
-	p := o.services[o.at]
+	p := o.services[o.machine]
 	switch args[0] {
 	case "restart":
 		p.signal(o.t, syscall.SIGTERM)

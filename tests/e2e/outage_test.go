@@ -17,18 +17,18 @@ import (
 	"stockade/internal/testutil/clitest"
 )
 
-// backWithin is how soon after a trouble everybody must be served again.
-const backWithin = 10 * time.Second
+// recoveryTimeout is how soon after a trouble everybody must be served again.
+const recoveryTimeout = 10 * time.Second
 
 // These constants are how long a buyer waits for one response before closing the connection.
 const (
-	patientTimeout = 30 * time.Second
-	libraryTimeout = 2500 * time.Millisecond // as in the client libraries
+	longBuyerTimeout = 30 * time.Second
+	libraryTimeout   = 2500 * time.Millisecond // as in the client libraries
 )
 
 // TestOutage checks that the retries after an outage or a burst of traffic do not cause a lasting outage at HAProxy.
 func TestOutage(t *testing.T) {
-	askedFor(t, chaosMinutesEnv, "chaos")
+	numberFromEnvOrSkip(t, chaosMinutesEnv, "chaos")
 	t.Run("all nodes down", testAllNodesDown)
 	t.Run("burst at slow routers", testBurstAtSlowRouters)
 }
@@ -41,7 +41,7 @@ func testBurstAtSlowRouters(t *testing.T) {
 		freeSlots = 8 // Blocked requests occupy the others, so that little traffic overloads the routers.
 		latency   = 400 * time.Millisecond
 		capacity  = int(freeSlots * time.Second / latency) // requests per second
-		limit     = 4 * backWithin
+		limit     = 4 * recoveryTimeout
 	)
 	var blocked atomic.Int64
 	routers, authority := startStubRouters(t, func(w http.ResponseWriter, r *http.Request) {
@@ -59,8 +59,8 @@ func testBurstAtSlowRouters(t *testing.T) {
 	})
 	front := startHAProxy(t, clitest.LoopbackPrefix()+"1", authority, routers)
 	occupySlots(t, front, routerSlots-freeSlots, &blocked)
-	s := newQueue(t, front, "burst", libraryTimeout)
-	s.arrive(4)
+	s := newBuyerLoad(t, front, "burst", libraryTimeout)
+	s.startArrivals(4)
 	// The burst lasts as long as one attempt and the pause after it, so that the retries arrive evenly.
 	const burst = 15 * capacity
 	began := time.Now()
@@ -83,12 +83,12 @@ func testBurstAtSlowRouters(t *testing.T) {
 func testAllNodesDown(t *testing.T) {
 	nodes := newNodes(t.TempDir())
 	for _, p := range nodes {
-		p.startFor(t)
+		p.startWithCleanup(t)
 	}
 	startAll(t, nodes)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/outage", "", map[string]any{"on_hand": 1_000_000})
 	routers, authority := startTLSRouters(t, nodes[0])
-	s := startQueue(t, clitest.LoopbackPrefix()+"1", authority, routers, "outage", 100)
+	s := startBuyerLoad(t, clitest.LoopbackPrefix()+"1", authority, routers, "outage", 100)
 	for _, p := range routers {
 		s.running.Go(func() { throttle(s.ctx, p) })
 	}
@@ -99,7 +99,7 @@ func testAllNodesDown(t *testing.T) {
 	<-time.After(30 * time.Second)
 	startAll(t, nodes)
 	waiting := s.waiting.Load()
-	took, err := s.served()
+	took, err := s.waitUntilServed()
 	if t.Logf("%d buyers waited, and were served after %v", waiting, took); err != nil {
 		t.Error(err)
 	}
@@ -115,8 +115,8 @@ func throttle(ctx context.Context, p *process) {
 	}
 }
 
-// queue has buyers come through HAProxy at a steady pace, each with a connection of its own, as PHP makes them.
-type queue struct {
+// buyerLoad has buyers come through HAProxy at a steady pace, each with a connection of its own, as PHP makes them.
+type buyerLoad struct {
 	client  *http.Client
 	url     string
 	sku     string
@@ -126,18 +126,18 @@ type queue struct {
 	bought  atomic.Int64
 }
 
-// startQueue starts HAProxy on a host, and so many buyers a second.
-func startQueue(t *testing.T, host, authority string, routers []*process, sku string, rate time.Duration) *queue {
+// startBuyerLoad starts HAProxy on a host, and so many buyers a second.
+func startBuyerLoad(t *testing.T, host, authority string, routers []*process, sku string, rate time.Duration) *buyerLoad {
 	t.Helper()
-	s := newQueue(t, startHAProxy(t, host, authority, routers), sku, patientTimeout)
-	s.arrive(rate)
+	s := newBuyerLoad(t, startHAProxy(t, host, authority, routers), sku, longBuyerTimeout)
+	s.startArrivals(rate)
 	return s
 }
 
-// newQueue returns a queue without buyers. Its buyers stop when the test ends.
-func newQueue(t *testing.T, front, sku string, timeout time.Duration) *queue {
+// newBuyerLoad returns a queue without buyers. Its buyers stop when the test ends.
+func newBuyerLoad(t *testing.T, front, sku string, timeout time.Duration) *buyerLoad {
 	t.Helper()
-	s := &queue{
+	s := &buyerLoad{
 		client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: timeout},
 		url:    "http://" + front + "/v1/reservations",
 		sku:    sku,
@@ -147,48 +147,48 @@ func newQueue(t *testing.T, front, sku string, timeout time.Duration) *queue {
 	return s
 }
 
-// arrive starts the given number of buyers per second.
-func (s *queue) arrive(rate time.Duration) {
-	s.running.Go(func() {
-		for n, tick := 0, time.Tick(time.Second/rate); s.ctx.Err() == nil; n++ {
+// startArrivals starts the given number of buyers per second.
+func (l *buyerLoad) startArrivals(rate time.Duration) {
+	l.running.Go(func() {
+		for n, tick := 0, time.Tick(time.Second/rate); l.ctx.Err() == nil; n++ {
 			<-tick
-			s.running.Go(func() { s.buy(fmt.Sprint("shop-", n)) })
+			l.running.Go(func() { l.buy(fmt.Sprint("shop-", n)) })
 		}
 	})
 }
 
 // buy asks until the buyer has a unit.
-func (s *queue) buy(key string) {
+func (l *buyerLoad) buy(key string) {
 	var late sync.Once
-	waits := func() { late.Do(func() { s.waiting.Add(1) }) }
-	patience := time.AfterFunc(time.Second, waits)
-	for s.ctx.Err() == nil {
-		r, _ := http.NewRequestWithContext(s.ctx, http.MethodPost, s.url, strings.NewReader(`{"sku":"`+s.sku+`","quantity":1,"ttl_seconds":60}`)) // the URL is good
+	markWaiting := func() { late.Do(func() { l.waiting.Add(1) }) }
+	slowTimer := time.AfterFunc(time.Second, markWaiting)
+	for l.ctx.Err() == nil {
+		r, _ := http.NewRequestWithContext(l.ctx, http.MethodPost, l.url, strings.NewReader(`{"sku":"`+l.sku+`","quantity":1,"ttl_seconds":60}`)) // the URL is good
 		r.Header.Set("Content-Type", "application/json")
 		r.Header.Set("Idempotency-Key", key)
-		if answer, err := s.client.Do(r); err == nil {
-			_, _ = io.Copy(io.Discard, answer.Body)
-			if _ = answer.Body.Close(); answer.StatusCode == http.StatusCreated {
+		if resp, err := l.client.Do(r); err == nil {
+			_, _ = io.Copy(io.Discard, resp.Body)
+			if _ = resp.Body.Close(); resp.StatusCode == http.StatusCreated {
 				break
 			}
 		}
-		waits()
+		markWaiting()
 		<-time.After(time.Second)
 	}
-	patience.Stop()
-	waits()
-	s.waiting.Add(-1)
-	s.bought.Add(1)
+	slowTimer.Stop()
+	markWaiting()
+	l.waiting.Add(-1)
+	l.bought.Add(1)
 }
 
-// served waits until somebody has bought and nobody waits. It is an error if that takes longer than backWithin.
-func (s *queue) served() (took time.Duration, err error) {
-	began, bought := time.Now(), s.bought.Load()
-	for (s.waiting.Load() > 0 || s.bought.Load() == bought) && time.Since(began) < 6*backWithin {
+// waitUntilServed waits until somebody has bought and nobody waits. It is an error if that takes longer than recoveryTimeout.
+func (l *buyerLoad) waitUntilServed() (took time.Duration, err error) {
+	began, bought := time.Now(), l.bought.Load()
+	for (l.waiting.Load() > 0 || l.bought.Load() == bought) && time.Since(began) < 6*recoveryTimeout {
 		<-time.After(50 * time.Millisecond)
 	}
-	if took = time.Since(began).Round(100 * time.Millisecond); took > backWithin {
-		err = fmt.Errorf("buyers have waited at the load balancer for %v more; %d still do", took, s.waiting.Load())
+	if took = time.Since(began).Round(100 * time.Millisecond); took > recoveryTimeout {
+		err = fmt.Errorf("buyers have waited at the load balancer for %v more; %d still do", took, l.waiting.Load())
 	}
 	return took, err
 }

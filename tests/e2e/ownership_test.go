@@ -12,8 +12,8 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// TestOnceRunAsRoot: a file that belongs to somebody else is not damaged.
-func TestOnceRunAsRoot(t *testing.T) {
+// TestFileOwnedByRoot: a file that belongs to somebody else is not damaged.
+func TestFileOwnedByRoot(t *testing.T) {
 	if _, err := exec.LookPath("setpriv"); err != nil || os.Geteuid() != 0 || testing.Short() {
 		t.Skip("starts a node as another user: needs root and setpriv, and no -short")
 	}
@@ -23,20 +23,20 @@ func TestOnceRunAsRoot(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	p, at := &process{id: "a", dir: dir}, clitest.LoopbackPrefix()+"1"
-	p.args = []string{"node", "--id", "a", "--initial-cluster", "a=" + at + ":8402", "--http", at + ":8400", "--ops", at + ":8401", "--data-dir", p.data()}
-	p.startFor(t)
-	p.ready(t)
+	p.args = []string{"node", "--id", "a", "--initial-cluster", "a=" + at + ":8402", "--http", at + ":8400", "--ops", at + ":8401", "--data-dir", p.dataDir()}
+	p.startWithCleanup(t)
+	p.waitUntilReady(t)
 	p.signal(t, syscall.SIGTERM)
 	p.wait(t)
-	f := folder{t: t, dir: p.dir}
+	f := shellDir{t: t, dir: p.dir}
 	f.run("cp "+currentBinary(t)+" stockade && chown -R nobody . && chown root data/journal/votes.db", nil)
 	p.program = filepath.Join(dir, "stockade")
-	p.within = []string{"setpriv", "--reuid", "nobody", "--clear-groups"}
+	p.commandPrefix = []string{"setpriv", "--reuid", "nobody", "--clear-groups"}
 	p.start(t)
 	if code, says := p.wait(t), p.logTail(); code != clitest.ExitError || !strings.Contains(says, "belongs to root") || !strings.Contains(says, "chown -R nobody") || strings.Contains(says, "move the") {
 		t.Errorf("it ends with %d: %s", code, says)
 	}
-	if fault := clusterconfig.Fault(p.data()); fault != nil {
+	if fault := clusterconfig.Fault(p.dataDir()); fault != nil {
 		t.Errorf("it keeps %+v", fault)
 	}
 }

@@ -24,11 +24,11 @@ import (
 )
 
 // shared is the cluster that tests use one after the other.
-var shared cluster
+var shared sharedCluster
 
-type cluster struct {
-	nodes []*process
-	users map[string]bool // names of tests
+type sharedCluster struct {
+	nodes  []*process
+	usedBy map[string]bool // names of tests
 }
 
 // sharedNodes gives a test a cluster of three nodes that sells from six shards. The test may
@@ -36,38 +36,38 @@ type cluster struct {
 // SKUs and keys need names of their own.
 func sharedNodes(t *testing.T) []*process {
 	t.Helper()
-	if shared.users[t.Name()] { // go test -count: its SKUs exist
-		shared.end()
+	if shared.usedBy[t.Name()] { // go test -count: its SKUs exist
+		shared.shutDown()
 	}
 	if shared.nodes == nil {
 		dir, err := os.MkdirTemp("", "shared-*")
 		if err != nil {
 			t.Fatal(err)
 		}
-		shared = cluster{nodes: newNodes(dir, "--in-use", "6"), users: map[string]bool{}}
+		shared = sharedCluster{nodes: newNodes(dir, "--in-use", "6"), usedBy: map[string]bool{}}
 	}
-	shared.users[t.Name()] = true
+	shared.usedBy[t.Name()] = true
 	t.Cleanup(func() {
 		if t.Failed() {
 			for _, p := range shared.nodes {
 				t.Logf("end of the log of %s:\n%s", p.id, p.logTail())
 			}
-			shared.end()
+			shared.shutDown()
 		}
 	})
 	startAll(t, shared.nodes)
 	return shared.nodes
 }
 
-// end kills the nodes. The next test that asks for some gets others.
-func (c *cluster) end() {
+// shutDown kills the nodes. The next test that asks for some gets others.
+func (c *sharedCluster) shutDown() {
 	for _, p := range c.nodes {
-		if p.running() {
+		if p.isRunning() {
 			_ = p.cmd.Process.Kill() // it may just have ended
 			<-p.exited
 		}
 	}
-	*c = cluster{}
+	*c = sharedCluster{}
 }
 
 // newNodes prepares the processes of a cluster of three nodes, each as on a machine of its
@@ -81,7 +81,7 @@ func newNodes(dir string, args ...string) []*process {
 func newNode(dir, network, n string, args ...string) *process {
 	p := &process{id: "n" + n, dir: filepath.Join(dir, "n"+n)}
 	p.args = append([]string{
-		"node", "--id", p.id, "--initial-cluster", strings.ReplaceAll("n1=@1:8402,n2=@2:8402,n3=@3:8402", "@", network), "--data-dir", p.data(),
+		"node", "--id", p.id, "--initial-cluster", strings.ReplaceAll("n1=@1:8402,n2=@2:8402,n3=@3:8402", "@", network), "--data-dir", p.dataDir(),
 		"--peer", network + n + ":8402", "--http", network + n + ":8400", "--ops", network + n + ":8401", "--join", network + "1:8403",
 	}, args...)
 	return p
@@ -91,12 +91,12 @@ func newNode(dir, network, n string, args ...string) *process {
 func startAll(t *testing.T, all []*process) {
 	t.Helper()
 	for _, p := range all {
-		if !p.running() {
+		if !p.isRunning() {
 			p.start(t)
 		}
 	}
 	for _, p := range all {
-		p.ready(t)
+		p.waitUntilReady(t)
 	}
 }
 
@@ -105,15 +105,15 @@ type addresses = server.Addresses
 // process is a stockade with its addresses.
 type process struct {
 	addresses
-	id      string
-	program string // of another version; "": this one
-	args    []string
-	dir     string   // holds the log and the address file
-	within  []string // starts the program, such as on another machine
+	id            string
+	program       string // of another version; "": this one
+	args          []string
+	dir           string   // holds the log and the address file
+	commandPrefix []string // starts the program, such as on another machine
 
-	cmd    *exec.Cmd
-	exited chan struct{}
-	starts []time.Time
+	cmd        *exec.Cmd
+	exited     chan struct{}
+	startTimes []time.Time
 }
 
 // start runs the process; ready waits for it.
@@ -131,7 +131,7 @@ func (p *process) start(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	command := slices.Concat(p.within, []string{binary}, p.args, []string{"--addr-file", addrs})
+	command := slices.Concat(p.commandPrefix, []string{binary}, p.args, []string{"--addr-file", addrs})
 	p.cmd = exec.Command(command[0], command[1:]...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	p.cmd.Env = append(os.Environ(), "TMPDIR="+p.dir) // so that leftovers of a killed dev are removed
@@ -139,7 +139,7 @@ func (p *process) start(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd, exited := p.cmd, make(chan struct{})
-	p.exited, p.starts = exited, append(p.starts, time.Now())
+	p.exited, p.startTimes = exited, append(p.startTimes, time.Now())
 	go func() {
 		defer close(exited)
 		defer log.Close()
@@ -147,12 +147,12 @@ func (p *process) start(t *testing.T) {
 	}()
 }
 
-// startFor runs the process for as long as the test, whose failure shows its log.
-func (p *process) startFor(t *testing.T) {
+// startWithCleanup runs the process for as long as the test, whose failure shows its log.
+func (p *process) startWithCleanup(t *testing.T) {
 	t.Helper()
 	p.start(t)
 	t.Cleanup(func() {
-		if p.running() {
+		if p.isRunning() {
 			p.kill(t)
 		}
 		if t.Failed() {
@@ -161,8 +161,8 @@ func (p *process) startFor(t *testing.T) {
 	})
 }
 
-// running reports whether the process was started and has not ended.
-func (p *process) running() bool {
+// isRunning reports whether the process was started and has not ended.
+func (p *process) isRunning() bool {
 	select {
 	case <-p.exited:
 		return false
@@ -171,11 +171,11 @@ func (p *process) running() bool {
 	}
 }
 
-// ready waits until the address file is there, which means that /readyz is 200.
-func (p *process) ready(t *testing.T) {
+// waitUntilReady waits until the address file is there, which means that /readyz is 200.
+func (p *process) waitUntilReady(t *testing.T) {
 	t.Helper()
 	await.Eventually(t, p.id+" is ready", clitest.Timeout, func() error {
-		if !p.running() {
+		if !p.isRunning() {
 			t.Fatalf("%s ended while starting:\n%s", p.id, p.logTail())
 		}
 		b, err := os.ReadFile(filepath.Join(p.dir, "addrs.json"))
@@ -217,55 +217,55 @@ func (p *process) logTail() string {
 	if err != nil {
 		return err.Error()
 	}
-	const most = 8 << 10
-	if len(b) > most {
-		b = b[len(b)-most:]
+	const maxBytes = 8 << 10
+	if len(b) > maxBytes {
+		b = b[len(b)-maxBytes:]
 	}
 	return string(b)
 }
 
-// data is where a node keeps its data.
-func (p *process) data() string { return filepath.Join(p.dir, "data") }
+// dataDir is where a node keeps its data.
+func (p *process) dataDir() string { return filepath.Join(p.dir, "data") }
 
-// askedFor is a number from the environment. Without it the test is skipped, because it takes long;
+// numberFromEnvOrSkip is a number from the environment. Without it the test is skipped, because it takes long;
 // a make target runs it.
-func askedFor(t *testing.T, env, target string) float64 {
+func numberFromEnvOrSkip(t *testing.T, env, target string) float64 {
 	t.Helper()
 	if os.Getenv(env) == "" {
 		t.Skipf("takes long: make %s", target)
 	}
-	return numberFrom(t, env, 0)
+	return numberFromEnv(t, env, 0)
 }
 
-func numberFrom(t *testing.T, env string, usual float64) float64 {
+func numberFromEnv(t *testing.T, env string, fallback float64) float64 {
 	t.Helper()
-	asked := os.Getenv(env)
-	if asked == "" {
-		return usual
+	text := os.Getenv(env)
+	if text == "" {
+		return fallback
 	}
-	n, err := strconv.ParseFloat(asked, 64)
+	n, err := strconv.ParseFloat(text, 64)
 	if err != nil {
 		t.Fatalf("%s: %v", env, err)
 	}
 	return n
 }
 
-// insist sends a request to one node after the other until one gives a final answer.
-func insist(nodes []*process, first int, limit time.Duration, send func(*process) (apitest.Response, error)) (apitest.Response, error) {
+// sendWithRetries sends a request to one node after the other until one gives a final answer.
+func sendWithRetries(nodes []*process, first int, limit time.Duration, send func(*process) (apitest.Response, error)) (apitest.Response, error) {
 	deadline := time.Now().Add(limit)
 	for i := first; ; i++ {
-		a, err := send(nodes[i%len(nodes)])
-		if err == nil && a.Status != http.StatusServiceUnavailable && a.Status != http.StatusGatewayTimeout && a.Status != http.StatusTooManyRequests {
-			return a, nil
+		resp, err := send(nodes[i%len(nodes)])
+		if err == nil && resp.Status != http.StatusServiceUnavailable && resp.Status != http.StatusGatewayTimeout && resp.Status != http.StatusTooManyRequests {
+			return resp, nil
 		}
 		if time.Now().After(deadline) {
-			return a, errors.Join(fmt.Errorf("no answer within %v; last: %d %s", limit, a.Status, a.Body), err)
+			return resp, errors.Join(fmt.Errorf("no answer within %v; last: %d %s", limit, resp.Status, resp.Body), err)
 		}
 	}
 }
 
-// audit reads the conservation proof of a SKU.
-func audit(t *testing.T, at addresses, sku string) (a api.Audit) {
+// reconcileStock reads the conservation proof of a SKU.
+func reconcileStock(t *testing.T, at addresses, sku string) (a api.Audit) {
 	t.Helper()
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, at.Ops, "/v1/skus/"+sku+"/audit", "", nil).Decode(t, &a)
 	if !a.Balanced {
@@ -274,12 +274,12 @@ func audit(t *testing.T, at addresses, sku string) (a api.Audit) {
 	return a
 }
 
-// startOther runs a program of others for as long as the test, whose failure shows what it
+// startServer runs a program of others for as long as the test, whose failure shows what it
 // said, and waits until a path of it answers.
-func startOther(t *testing.T, cmd *exec.Cmd, addr, path string) {
+func startServer(t *testing.T, cmd *exec.Cmd, addr, path string) {
 	t.Helper()
-	said := new(strings.Builder)
-	cmd.Stdout, cmd.Stderr = said, said
+	output := new(strings.Builder)
+	cmd.Stdout, cmd.Stderr = output, output
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -287,13 +287,13 @@ func startOther(t *testing.T, cmd *exec.Cmd, addr, path string) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait() // it was killed
 		if t.Failed() {
-			t.Logf("%s says:\n%s", cmd.Path, said)
+			t.Logf("%s says:\n%s", cmd.Path, output)
 		}
 	})
 	await.Eventually(t, cmd.Path+" answers", clitest.Timeout, func() error {
-		a, err := apitest.Call(http.MethodGet, addr, path, "", nil)
-		if err == nil && a.Status != http.StatusOK {
-			err = fmt.Errorf("%d %s", a.Status, a.Body)
+		resp, err := apitest.Call(http.MethodGet, addr, path, "", nil)
+		if err == nil && resp.Status != http.StatusOK {
+			err = fmt.Errorf("%d %s", resp.Status, resp.Body)
 		}
 		return err
 	})

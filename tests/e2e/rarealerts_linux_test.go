@@ -31,93 +31,93 @@ import (
 // TestRareAlerts gives a cluster that sells the faults that take long or can't be had otherwise, each for its alert.
 // TestPrometheus has those that matter most.
 func TestRareAlerts(t *testing.T) {
-	askedFor(t, "ALERTS", "alerts")
-	r := &rareFaults{machines: &machines{t: t, network: clitest.LoopbackPrefix()}}
+	numberFromEnvOrSkip(t, "ALERTS", "alerts")
+	r := &rareAlertsCluster{machines: &machines{t: t, addressPrefix: clitest.LoopbackPrefix()}}
 	dir, sink := t.TempDir(), clitest.LoopbackPrefix()+"1:9100"
 	binary := buildBinaryWithFaults(t)
 	for _, n := range []string{"1", "2", "3", "4", "5"} {
-		node := newNode(dir, r.network, n, slices.Concat(watchedArgs, []string{"--snapshot-entries", "100"})...)
+		node := newNode(dir, r.addressPrefix, n, slices.Concat(monitoredNodeArgs, []string{"--snapshot-entries", "100"})...)
 		node.program = binary
-		r.all = append(r.all, node)
+		r.allNodes = append(r.allNodes, node)
 	}
-	r.watched = startWatched(t, r.all[:3], fmt.Sprintf("- targets: [%q]\n  labels: {__scheme__: http}\n- targets: [%q, %q]\n",
-		sink, r.network+"4:8401", r.network+"5:8401"), "> 3600 and", "> 70 and", "> 100000", "> 100")
+	r.monitoredCluster = startMonitoredCluster(t, r.allNodes[:3], fmt.Sprintf("- targets: [%q]\n  labels: {__scheme__: http}\n- targets: [%q, %q]\n",
+		sink, r.addressPrefix+"4:8401", r.addressPrefix+"5:8401"), "> 3600 and", "> 70 and", "> 100000", "> 100")
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, r.nodes[0].Ops, "/v1/skus/rare", "", map[string]any{"on_hand": 1_000_000_000})
 	steps := []struct {
 		name string
 		do   func(*testing.T)
 	}{
 		{"a certificate ends, and nobody takes events", func(t *testing.T) {
-			startDeadSink(t, r.watched, sink)
-			shortenCertificate(t, filepath.Join(r.watched.dir, "ca.key"), filepath.Join(r.watched.dir, "n2"))
-			r.fires(t, "StockadeEventsBehind", fmt.Sprintf("instance=%q", sink))
-			r.fires(t, "StockadeCertificateEnds", fmt.Sprintf("instance=%q", r.nodes[1].Ops))
+			startStalledSink(t, r.monitoredCluster, sink)
+			shortenCertificate(t, filepath.Join(r.monitoredCluster.certsDir, "ca.key"), filepath.Join(r.monitoredCluster.certsDir, "n2"))
+			r.waitForAlert(t, "StockadeEventsBehind", fmt.Sprintf("instance=%q", sink))
+			r.waitForAlert(t, "StockadeCertificateEnds", fmt.Sprintf("instance=%q", r.nodes[1].Ops))
 		}},
-		{"a clock is wrong", r.wrongClock}, {"a fault of the program", r.panics}, {"a node stands still", r.standsStill},
-		{"a snapshot hangs", r.hungSnapshot},
+		{"a clock is wrong", r.checkClockSkewAlert}, {"a fault of the program", r.checkPanicAlert}, {"a node stands still", r.checkFollowerBehindAlert},
+		{"a snapshot hangs", r.checkOldSnapshotAlert},
 	}
-	sellWhile(t, client.Config{Nodes: []string{r.nodes[0].HTTP, r.nodes[1].HTTP}, FixedNodes: true}, "rare", func(*atomic.Int64) {
+	reserveWithClient(t, client.Config{Nodes: []string{r.nodes[0].HTTP, r.nodes[1].HTTP}, FixedNodes: true}, "rare", func(*atomic.Int64) {
 		for _, step := range steps {
 			t.Run(step.name, step.do)
 		}
 	})
-	t.Run("a crowd, and slow disks", r.slowDisks)
-	t.Run("a shard is gone while others work", r.lostShard)
+	t.Run("a crowd, and slow disks", r.checkSlowDiskAlerts)
+	t.Run("a shard is gone while others work", r.checkLostShardStrandsNoStock)
 }
 
-// rareFaults is the cluster that has them: three nodes, and two that come later.
-type rareFaults struct {
-	*watched
+// rareAlertsCluster is the cluster that has them: three nodes, and two that come later.
+type rareAlertsCluster struct {
+	*monitoredCluster
 	*machines
-	all []*process
+	allNodes []*process
 }
 
-func (r *rareFaults) wrongClock(t *testing.T) {
+func (r *rareAlertsCluster) checkClockSkewAlert(t *testing.T) {
 	defer advanceClock(t, r.nodes[1], 3)()
-	r.fires(t, "StockadeClockSkew", `peer="n2"`)
+	r.waitForAlert(t, "StockadeClockSkew", `peer="n2"`)
 }
 
-func (r *rareFaults) panics(t *testing.T) {
-	r.says(t, fmt.Sprintf("stockade_http_panics_total{instance=%q}", r.nodes[0].Ops), "0") // or there is no increase
-	defer redirect(t, r.nodes[0], diagnose.Of, "faultPanic")()
+func (r *rareAlertsCluster) checkPanicAlert(t *testing.T) {
+	r.waitForValue(t, fmt.Sprintf("stockade_http_panics_total{instance=%q}", r.nodes[0].Ops), "0") // or there is no increase
+	defer redirectFunction(t, r.nodes[0], diagnose.Of, "faultPanic")()
 	_, _ = apitest.Call(http.MethodGet, r.nodes[0].Ops, "/console/stream", "", nil)
-	r.fires(t, "StockadePanic", fmt.Sprintf("instance=%q", r.nodes[0].Ops))
+	r.waitForAlert(t, "StockadePanic", fmt.Sprintf("instance=%q", r.nodes[0].Ops))
 }
 
-func (r *rareFaults) standsStill(t *testing.T) {
+func (r *rareAlertsCluster) checkFollowerBehindAlert(t *testing.T) {
 	r.nodes[2].signal(t, syscall.SIGSTOP)
 	defer r.nodes[2].signal(t, syscall.SIGCONT)
-	r.fires(t, "StockadeFollowerBehind", `peer="n3"`)
+	r.waitForAlert(t, "StockadeFollowerBehind", `peer="n3"`)
 }
 
-// hungSnapshot has a disk make no new directories, while writes to the files that are there go on. Healthy shards take a
+// checkOldSnapshotAlert has a disk make no new directories, while writes to the files that are there go on. Healthy shards take a
 // snapshot each minute here.
-func (r *rareFaults) hungSnapshot(t *testing.T) {
+func (r *rareAlertsCluster) checkOldSnapshotAlert(t *testing.T) {
 	on := r.nodes[1]
-	r.says(t, fmt.Sprintf("min(stockade_snapshot_timestamp_seconds{instance=%q}) > 0", on.Ops), "")
-	defer redirect(t, on, os.MkdirAll, "faultHang")()
-	r.fires(t, "StockadeSnapshotOld", fmt.Sprintf("instance=%q", on.Ops))
+	r.waitForValue(t, fmt.Sprintf("min(stockade_snapshot_timestamp_seconds{instance=%q}) > 0", on.Ops), "")
+	defer redirectFunction(t, on, os.MkdirAll, "faultHang")()
+	r.waitForAlert(t, "StockadeSnapshotOld", fmt.Sprintf("instance=%q", on.Ops))
 }
 
-// slowDisks has each sync take a fifth of a second while a crowd comes, and while more holds end than fit into
+// checkSlowDiskAlerts has each sync take a fifth of a second while a crowd comes, and while more holds end than fit into
 // so few log entries.
-func (r *rareFaults) slowDisks(t *testing.T) {
-	fillUp(t, r.nodes[0], api.ReserveRequest{SKU: "rare", Quantity: 1, BuyerID: "crowd", TTLSeconds: 30}, 300)
+func (r *rareAlertsCluster) checkSlowDiskAlerts(t *testing.T) {
+	reserveThousands(t, r.nodes[0], api.ReserveRequest{SKU: "rare", Quantity: 1, BuyerID: "crowd", TTLSeconds: 30}, 300)
 	for _, p := range r.nodes {
-		defer redirect(t, p, syscall.Fdatasync, "faultSlowSync")()
+		defer redirectFunction(t, p, syscall.Fdatasync, "faultSlowSync")()
 	}
-	defer r.crowd(t)()
-	r.fires(t, "StockadeSlowSync", "")
-	r.fires(t, "StockadeShedding", "")
-	r.fires(t, "StockadeExpiryLag", "")
+	defer r.startOverload(t)()
+	r.waitForAlert(t, "StockadeSlowSync", "")
+	r.waitForAlert(t, "StockadeShedding", "")
+	r.waitForAlert(t, "StockadeExpiryLag", "")
 }
 
-// lostShard ends two of five nodes: what others have for the shards that lose their majority waits.
-func (r *rareFaults) lostShard(t *testing.T) {
-	certified(t, r.watched.dir, r.all[3:])
-	for _, p := range r.all[3:] {
-		p.args = append(p.args, "--certs", filepath.Join(r.watched.dir, p.id))
-		p.startFor(t)
+// checkLostShardStrandsNoStock ends two of five nodes: what others have for the shards that lose their majority waits.
+func (r *rareAlertsCluster) checkLostShardStrandsNoStock(t *testing.T) {
+	createCertificates(t, r.monitoredCluster.certsDir, r.allNodes[3:])
+	for _, p := range r.allNodes[3:] {
+		p.args = append(p.args, "--certs", filepath.Join(r.monitoredCluster.certsDir, p.id))
+		p.startWithCleanup(t)
 	}
 	var c api.Cluster
 	await.Eventually(t, "all five nodes have their replicas", 2*clitest.Timeout, func() error {
@@ -128,7 +128,7 @@ func (r *rareFaults) lostShard(t *testing.T) {
 		return nil
 	})
 	lost := diagnose.Selling(&c)[0].Voters[:2]
-	for _, p := range r.all {
+	for _, p := range r.allNodes {
 		if slices.Contains(lost, p.id) {
 			p.kill(t)
 		}
@@ -141,21 +141,21 @@ func (r *rareFaults) lostShard(t *testing.T) {
 			_, _ = apitest.Call(http.MethodPost, left.Ops, sku+"/pause", "", nil)
 		}()
 	}
-	r.says(t, `max(min_over_time(stockade_shard_outbox_messages[20s])) > 0`, "")
-	r.says(t, `count(ALERTS{alertname="StockadeStockStranded"}) or vector(0)`, "0") // these carry no units
+	r.waitForValue(t, `max(min_over_time(stockade_shard_outbox_messages[20s])) > 0`, "")
+	r.waitForValue(t, `count(ALERTS{alertname="StockadeStockStranded"}) or vector(0)`, "0") // these carry no units
 }
 
-// crowd has many callers reserve a thousand units at once, all for the same buyer and so from one shard, until the
+// startOverload has many callers reserve a thousand units at once, all for the same buyer and so from one shard, until the
 // function that it returns is called.
-func (r *rareFaults) crowd(t *testing.T) (end func()) {
+func (r *rareAlertsCluster) startOverload(t *testing.T) (end func()) {
 	t.Helper()
 	var over atomic.Bool
 	var all sync.WaitGroup
 	for range 40 {
 		all.Go(func() {
 			for !over.Load() {
-				one := api.ReserveRequest{SKU: "rare", Quantity: 1, BuyerID: "crowd", TTLSeconds: 5}
-				_, _ = apitest.Call(http.MethodPost, r.nodes[0].HTTP, "/v1/reservations/batch", "", thousandOf(one))
+				testCase := api.ReserveRequest{SKU: "rare", Quantity: 1, BuyerID: "crowd", TTLSeconds: 5}
+				_, _ = apitest.Call(http.MethodPost, r.nodes[0].HTTP, "/v1/reservations/batch", "", batchOfThousand(testCase))
 				<-time.After(100 * time.Millisecond) // a refusal comes at once
 			}
 		})
@@ -166,15 +166,15 @@ func (r *rareFaults) crowd(t *testing.T) (end func()) {
 	}
 }
 
-// startDeadSink brings events to a webhook that does not answer.
-func startDeadSink(t *testing.T, w *watched, metrics string) {
+// startStalledSink brings events to a webhook that does not answer.
+func startStalledSink(t *testing.T, w *monitoredCluster, metrics string) {
 	t.Helper()
 	dir := t.TempDir()
 	secrets := filepath.Join(dir, "secrets")
 	if err := os.WriteFile(secrets, []byte("whsec_"+strings.Repeat("c2Vj", 10)+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	startOther(t, exec.Command(currentBinary(t), "events", "--to", "http://"+clitest.LoopbackPrefix()+"1:1/stock", "--secrets", secrets,
+	startServer(t, exec.Command(currentBinary(t), "events", "--to", "http://"+clitest.LoopbackPrefix()+"1:1/stock", "--secrets", secrets,
 		"--state", filepath.Join(dir, "state"), "--target", w.nodes[0].HTTP, "--metrics", metrics), metrics, "/metrics")
 }
 

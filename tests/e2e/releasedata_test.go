@@ -13,34 +13,34 @@ import (
 	"stockade/router/api"
 )
 
-// TestDataOfRelease goes on with what the released version has left: data directories, a backup, and what
+// TestDataFromFirstRelease goes on with what the released version has left: data directories, a backup, and what
 // "cluster recover" saves of a directory. What that version has sold and forgotten is returned by totals; what is
 // forgotten later has left a receipt.
-func TestDataOfRelease(t *testing.T) {
-	old := firstRelease.program(t)
+func TestDataFromFirstRelease(t *testing.T) {
+	old := firstRelease.binaryPath(t)
 	t.Parallel()
 	dir := t.TempDir()
-	early, late := startAlone(t, dir, "early", old), startAlone(t, dir, "late", old)
-	receipt, besideReceipt := sellOne(t, early)
-	forgotten, beside := sellOne(t, late)
+	early, late := startSingleNode(t, dir, "early", old), startSingleNode(t, dir, "late", old)
+	receipt, receiptNeighbor := sellOne(t, early)
+	purged, neighbor := sellOne(t, late)
 	early.stop(t)
-	early.begin(t, "")
+	early.startVersion(t, "")
 	finishUpgrade(t, early)
 	apitest.ReserveOne(t, early.HTTP, "drop", "next") // receipts begin with the next entry of the shard
 
-	forgets(t, late, beside)
+	waitForPurge(t, late, neighbor)
 	held := apitest.ReserveOne(t, late.HTTP, "drop", "held").ID
 	backup, recovered := filepath.Join(dir, "a.backup"), filepath.Join(dir, "b.backup")
 	if out, err := exec.Command(old, "backup", "--to", backup, "--ops-url", "http://"+late.Ops).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	late.stop(t)
-	runCommand(t, "cluster", "recover", filepath.Join(late.data(), "n1"), "--to", recovered, "--give-up").Expect(t, clitest.ExitOK)
-	late.begin(t, "")
+	runCommand(t, "cluster", "recover", filepath.Join(late.dataDir(), "n1"), "--to", recovered, "--give-up").Expect(t, clitest.ExitOK)
+	late.startVersion(t, "")
 	finishUpgrade(t, late)
 	all := []*process{late}
 	for _, file := range []string{backup, recovered} {
-		p := startAlone(t, dir, "new "+filepath.Base(file), "")
+		p := startSingleNode(t, dir, "new "+filepath.Base(file), "")
 		runCommand(t, "restore", file, "--ops-url", "http://"+p.Ops).Expect(t, clitest.ExitOK)
 		all = append(all, p)
 	}
@@ -48,41 +48,41 @@ func TestDataOfRelease(t *testing.T) {
 		if again := apitest.ReserveOne(t, p.HTTP, "drop", "held").ID; again != held {
 			t.Errorf("%s: the key had reservation %s, and has %s", p.id, held, again)
 		}
-		returns(t, p, forgotten, "", http.StatusNotFound)
-		returns(t, p, forgotten, "one", http.StatusOK)
-		returns(t, p, forgotten, "one", http.StatusOK)
-		returns(t, p, forgotten, "more", http.StatusBadRequest)
+		expectReturnStatus(t, p, purged, "", http.StatusNotFound)
+		expectReturnStatus(t, p, purged, "one", http.StatusOK)
+		expectReturnStatus(t, p, purged, "one", http.StatusOK)
+		expectReturnStatus(t, p, purged, "more", http.StatusBadRequest)
 	}
-	forgets(t, early, besideReceipt)
+	waitForPurge(t, early, receiptNeighbor)
 	if again := apitest.ReserveOne(t, early.HTTP, "drop", "sold").ID; again != receipt {
 		t.Errorf("the order of reservation %s got another one: %s", receipt, again)
 	}
-	returns(t, early, receipt, "", http.StatusOK)
-	returns(t, early, receipt, "more", http.StatusBadRequest)
+	expectReturnStatus(t, early, receipt, "", http.StatusOK)
+	expectReturnStatus(t, early, receipt, "more", http.StatusBadRequest)
 	for _, p := range append(all, early) {
-		if a := audit(t, p.addresses, "drop"); a.OnHand != 10 || a.Reserved != 1 || a.Committed != 0 {
+		if a := reconcileStock(t, p.addresses, "drop"); a.OnHand != 10 || a.Reserved != 1 || a.Committed != 0 {
 			t.Errorf("%s: %+v", p.id, a)
 		}
 	}
 }
 
-// startAlone starts a cluster of one node that forgets as soon as it may.
-func startAlone(t *testing.T, dir, id, program string) *process {
+// startSingleNode starts a cluster of one node that forgets as soon as it may.
+func startSingleNode(t *testing.T, dir, id, program string) *process {
 	t.Helper()
 	host := clitest.LoopbackPrefix() + "1"
 	p := &process{id: id, dir: filepath.Join(dir, id), program: program}
 	p.args = []string{
-		"dev", "--nodes", "1", "--shards", "1", "--retention", "1m", "--seed", "none", "--data-dir", p.data(),
+		"dev", "--nodes", "1", "--shards", "1", "--retention", "1m", "--seed", "none", "--data-dir", p.dataDir(),
 		"--http", host + ":8400", "--ops", host + ":8401", "--peer", host + ":8402",
 	}
-	p.startFor(t)
-	p.ready(t)
+	p.startWithCleanup(t)
+	p.waitUntilReady(t)
 	return p
 }
 
 // sellOne sells a unit, and returns the id of its reservation, and of one that is not sold. Their records go together, with
 // others that are made next.
-func sellOne(t *testing.T, p *process) (sold, beside string) {
+func sellOne(t *testing.T, p *process) (sold, neighbor string) {
 	t.Helper()
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, p.Ops, "/v1/skus/drop", "", map[string]any{"on_hand": 10})
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, p.Ops, "/v1/skus/pin", "", map[string]any{"on_hand": 1000})
@@ -97,8 +97,8 @@ func sellOne(t *testing.T, p *process) (sold, beside string) {
 	return sold, made.Results[0].Reservation.ID
 }
 
-// forgets waits until the record of a reservation that was not sold is gone.
-func forgets(t *testing.T, p *process, id string) {
+// waitForPurge waits until the record of a reservation that was not sold is gone.
+func waitForPurge(t *testing.T, p *process, id string) {
 	t.Helper()
 	await.Eventually(t, "the retention is over", 3*clitest.Timeout, func() error {
 		a, err := apitest.Call(http.MethodGet, p.HTTP, "/v1/reservations/"+id, "", nil)
@@ -109,9 +109,9 @@ func forgets(t *testing.T, p *process, id string) {
 	})
 }
 
-// returns sends back one unit.
-func returns(t *testing.T, p *process, id, key string, want int) {
+// expectReturnStatus sends back one unit.
+func expectReturnStatus(t *testing.T, p *process, id, key string, want int) {
 	t.Helper()
-	one := api.ReturnRequest{Lines: []api.Line{{SKU: "drop", Quantity: 1}}}
-	apitest.MustCall(t, want, http.MethodPost, p.HTTP, "/v1/reservations/"+id+"/return", key, one)
+	testCase := api.ReturnRequest{Lines: []api.Line{{SKU: "drop", Quantity: 1}}}
+	apitest.MustCall(t, want, http.MethodPost, p.HTTP, "/v1/reservations/"+id+"/return", key, testCase)
 }

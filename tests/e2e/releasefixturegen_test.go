@@ -50,12 +50,12 @@ func TestWriteReleaseFixtures(t *testing.T) {
 
 func writeReleaseFixture(t *testing.T, r *release) {
 	host := clitest.LoopbackPrefix() + "1"
-	node := &process{id: "n1", dir: t.TempDir(), program: r.program(t)}
-	args := append(r.activeShards(fixtureShards), "--id", node.id, "--initial-cluster", node.id+"="+host+":8402",
-		"--http", host+":8400", "--ops", host+":8401", "--data-dir", node.data(), "--retention", fixtureRetention.String())
+	node := &process{id: "n1", dir: t.TempDir(), program: r.binaryPath(t)}
+	args := append(r.activeShardFlags(fixtureShards), "--id", node.id, "--initial-cluster", node.id+"="+host+":8402",
+		"--http", host+":8400", "--ops", host+":8401", "--data-dir", node.dataDir(), "--retention", fixtureRetention.String())
 	node.args = slices.Concat([]string{"node", "--snapshot-entries", "100"}, args)
-	node.startFor(t)
-	node.ready(t)
+	node.startWithCleanup(t)
+	node.waitUntilReady(t)
 	driver := &scenarioDriver{t: t, client: apitest.Client, servers: []addresses{node.addresses}}
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+fillerSKU, "", map[string]any{"on_hand": 10_000})
 
@@ -90,7 +90,7 @@ func writeReleaseFixture(t *testing.T, r *release) {
 	waitForSnapshots(t, node, since, fixtureShards)
 	node.stop(t)
 	node.args = slices.Concat([]string{"node", "--snapshot-entries", "1000000"}, args)
-	node.begin(t, node.program)
+	node.startVersion(t, node.program)
 
 	// The log tail contains every step of every scenario, followed by a state hash.
 	driver.advance(r.format)
@@ -104,13 +104,13 @@ func writeReleaseFixture(t *testing.T, r *release) {
 	}
 	node.stop(t)
 	manifest.StoppedAt = time.Now().UTC()
-	expectLogTails(t, node.data())
+	expectLogTails(t, node.dataDir())
 
 	text, err := json.Marshal(manifest)
 	noError(t, err)
 	noError(t, os.WriteFile(filepath.Join(dir, fixtureManifest), text, 0o600))
-	noError(t, os.Rename(node.data(), filepath.Join(dir, fixtureDataDir)))
-	noError(t, writeTo(r.fixturePath(), func(w io.Writer) error {
+	noError(t, os.Rename(node.dataDir(), filepath.Join(dir, fixtureDataDir)))
+	noError(t, writeFile(r.fixturePath(), func(w io.Writer) error {
 		archive := zip.NewWriter(w)
 		noError(t, archive.AddFS(os.DirFS(dir)))
 		return archive.Close()
@@ -138,9 +138,9 @@ func passCheckpoint(t *testing.T, node *process, ids []string) {
 	for _, id := range ids {
 		batch.Actions = append(batch.Actions, api.Action{Op: api.ActionCancel, ID: id})
 	}
-	before := clusterOf(t, node)
+	before := getCluster(t, node)
 	await.Eventually(t, "each shard passes a checkpoint", clitest.Timeout, func() error {
-		passed := clusterOf(t, node)
+		passed := getCluster(t, node)
 		// The leader writes the hash with the first entry after the checkpoint.
 		apitest.MustCall(t, http.StatusOK, http.MethodPost, node.HTTP, "/v1/actions/batch", "", batch)
 		for i, shard := range passed.Shards {

@@ -200,7 +200,7 @@ func expectSameResponses(driver *scenarioDriver, calls []recordedCall, ignored [
 	t := driver.t
 	t.Helper()
 	for _, recorded := range calls {
-		await.Eventually(t, "the response is the recorded one", backWithin, func() error {
+		await.Eventually(t, "the response is the recorded one", recoveryTimeout, func() error {
 			now := driver.send(recorded)
 			var want, got any
 			noError(t, json.Unmarshal(recorded.Response, &want))

@@ -34,8 +34,8 @@ var firstRelease = releases[0]
 
 var errNotInHistory = errors.New("the release is not in the Git history of this checkout")
 
-// program returns the path of the release's binary, which it builds from the Git history on first use.
-func (r *release) program(t *testing.T) string {
+// binaryPath returns the path of the release's binary, which it builds from the Git history on first use.
+func (r *release) binaryPath(t *testing.T) string {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("starts processes: make check")
@@ -50,8 +50,8 @@ func (r *release) program(t *testing.T) string {
 	return r.path
 }
 
-// activeShards returns the flags for a cluster with the given number of shards, all of which are active.
-func (r *release) activeShards(shards int) []string {
+// activeShardFlags returns the flags for a cluster with the given number of shards, all of which are active.
+func (r *release) activeShardFlags(shards int) []string {
 	flags := []string{"--shards", strconv.Itoa(shards)}
 	if r.format > format.First { // In the first release, all shards are always active.
 		flags = append(flags, "--in-use", strconv.Itoa(shards))

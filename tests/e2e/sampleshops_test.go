@@ -28,9 +28,9 @@ import (
 	"stockade/router/api"
 )
 
-// TestShops buys in the sample shop of each client, through a proxy that loses answers and gives its own. What a buyer is told
+// TestSampleShops buys in the sample shop of each client, through a proxy that loses answers and gives its own. What a buyer is told
 // must be true at that moment, and in the end the books must be equal. SHOP_ORDERS says how many orders there are.
-func TestShops(t *testing.T) {
+func TestSampleShops(t *testing.T) {
 	nodes := sharedNodes(t)
 	needClients(t)
 	orders, err := strconv.Atoi(cmp.Or(os.Getenv("SHOP_ORDERS"), "150"))
@@ -38,7 +38,7 @@ func TestShops(t *testing.T) {
 		t.Fatal(err)
 	}
 	goShop := filepath.Join(t.TempDir(), "shop")
-	(&folder{t: t, dir: clientsDir}).run("go build -o "+goShop+" ./shop", nil)
+	(&shellDir{t: t, dir: clientsDir}).run("go build -o "+goShop+" ./shop", nil)
 	for name, command := range map[string]string{
 		"go": goShop + " AT", "typescript": "node typescript/shop/shop.mjs AT", "python": "python3 -B python/shop/shop.py AT", "php": "php -q -S AT -t php/shop",
 	} {
@@ -47,15 +47,15 @@ func TestShops(t *testing.T) {
 			words := strings.Fields(strings.Replace(command, "AT", at, 1))
 			cmd := exec.Command(words[0], words[1:]...)
 			cmd.Dir, cmd.Env = clientsDir, append(os.Environ(), "STOCKADE_URL="+proxy.URL, "STOCKADE_OPS_URL=http://"+nodes[0].Ops, "PYTHONPATH=python")
-			startOther(t, cmd, at, "/")
+			startServer(t, cmd, at, "/")
 			mugs := func() (s api.SKU) {
 				apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/skus/mug?consistency=strong", "", nil).Decode(t, &s)
 				return s
 			}
 			apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].Ops, "/v1/skus/mug/restock", "mugs-"+name, api.RestockRequest{Quantity: int64(orders)})
 			before := mugs()
-			proxy.oneIn(8, "drop", "lose", "twice", "504", "503 for 60", "late 503", "late 503 for 60", "late 429 for 60", "late 403")
-			s := &shopping{t: t, page: "http://" + at + "/", node: nodes[0].Ops, told: make(map[string]int64)}
+			proxy.injectRandomly(8, "drop", "lose", "twice", "504", "503 for 60", "late 503", "late 503 for 60", "late 429 for 60", "late 403")
+			s := &shopBuyers{t: t, pageURL: "http://" + at + "/", adminAddr: nodes[0].Ops, unitsByStatus: make(map[string]int64)}
 			var buyers sync.WaitGroup
 			var made atomic.Int64
 			for range 8 {
@@ -71,75 +71,75 @@ func TestShops(t *testing.T) {
 			}
 			buyers.Wait()
 			after := mugs()
-			t.Logf("%d orders, %d requests; units by what buyers were told last: %v", orders, proxy.count(), s.told)
-			if held, sold := after.Reserved-before.Reserved, after.Committed-before.Committed; held != s.told["held"] || sold != s.told["paid"] {
+			t.Logf("%d orders, %d requests; units by what buyers were told last: %v", orders, proxy.requestCount(), s.unitsByStatus)
+			if held, sold := after.Reserved-before.Reserved, after.Committed-before.Committed; held != s.unitsByStatus["held"] || sold != s.unitsByStatus["paid"] {
 				t.Errorf("%d units are held, and %d sold", held, sold)
 			}
-			if s.told["refused"] == 0 || s.told["refunded"] == 0 || s.told["to wait"] == 0 {
+			if s.unitsByStatus["refused"] == 0 || s.unitsByStatus["refunded"] == 0 || s.unitsByStatus["to wait"] == 0 {
 				t.Error("something did not happen")
 			}
 		})
 	}
 }
 
-// shopping is what the buyers of a shop do and are told.
-type shopping struct {
-	t          *testing.T
-	page, node string
-	mu         sync.Mutex
-	told       map[string]int64
+// shopBuyers is what the buyers of a shop do and are told.
+type shopBuyers struct {
+	t                  *testing.T
+	pageURL, adminAddr string
+	mu                 sync.Mutex
+	unitsByStatus      map[string]int64
 }
 
 var (
-	orderOnPage  = regexp.MustCompile(`name="order" value="(.*?)"`)
-	statusOnPage = regexp.MustCompile(`<b>(.*?)</b>`)
-	shopWords    = map[string]string{
+	orderOnPage      = regexp.MustCompile(`name="order" value="(.*?)"`)
+	statusOnPage     = regexp.MustCompile(`<b>(.*?)</b>`)
+	statusByPageText = map[string]string{
 		"Your items are reserved.": "held", "Paid. Thank you!": "paid", "Your order was refunded.": "refunded",
 		"These items are not available. You were not charged.": "refused",
 	}
 )
 
 // buy is a new buyer who orders up to three mugs; most pay, some give them back, and some click twice.
-func (s *shopping) buy(transport *http.Transport) error {
+func (s *shopBuyers) buy(transport *http.Transport) error {
 	cookies, _ := cookiejar.New(nil) // never fails
 	browser := &http.Client{Transport: transport, Jar: cookies}
-	page, err := s.ask(browser, nil)
+	page, err := s.loadPage(browser, nil)
 	key := orderOnPage.FindStringSubmatch(page)
 	if key == nil {
 		return fmt.Errorf("the page is %s: %w", page, err)
 	}
 	units, status := 1+rand.Int64N(3), ""
-	for _, do := range []string{"order", "pay", "refund"}[:[]int{1, 2, 2, 2, 3}[rand.IntN(5)]] {
-		form := url.Values{"do": {do}, "order": {key[1]}, "mug": {fmt.Sprint(units)}}
+	for _, action := range []string{"order", "pay", "refund"}[:[]int{1, 2, 2, 2, 3}[rand.IntN(5)]] {
+		form := url.Values{"do": {action}, "order": {key[1]}, "mug": {fmt.Sprint(units)}}
 		for status = ""; status == ""; {
-			page, err := s.ask(browser, form)
-			said := statusOnPage.FindAllStringSubmatch(page, -1)
-			if len(said) != 1 {
-				return fmt.Errorf("after %s the page is %s: %w", do, page, err)
+			page, err := s.loadPage(browser, form)
+			matches := statusOnPage.FindAllStringSubmatch(page, -1)
+			if len(matches) != 1 {
+				return fmt.Errorf("after %s the page is %s: %w", action, page, err)
 			}
-			if status = shopWords[said[0][1]]; status == "" {
-				s.note("to wait", units)
+			if status = statusByPageText[matches[0][1]]; status == "" {
+				s.countUnits("to wait", units)
 			}
 			if rand.IntN(2) == 0 {
 				form = nil
 			}
 		}
-		at, _ := url.Parse(s.page) // it was asked for
-		if truth, err := s.truth(key[1], cookies.Cookies(at)[0].Value); err != nil || truth != status {
-			return fmt.Errorf("after %s it is told %s, and is %s: %w", do, status, truth, err)
+		at, _ := url.Parse(s.pageURL) // it was asked for
+		if actual, err := s.actualStatus(key[1], cookies.Cookies(at)[0].Value); err != nil || actual != status {
+			return fmt.Errorf("after %s it is told %s, and is %s: %w", action, status, actual, err)
 		}
 	}
-	s.note(status, units)
+	s.countUnits(status, units)
 	return nil
 }
 
-// ask posts a form, or without one loads the page.
-func (s *shopping) ask(browser *http.Client, form url.Values) (string, error) {
+// loadPage posts a form, or without one loads the page.
+func (s *shopBuyers) loadPage(browser *http.Client, form url.Values) (string, error) {
 	method := http.MethodPost
 	if form == nil {
 		method = http.MethodGet
 	}
-	r, err := http.NewRequestWithContext(s.t.Context(), method, s.page, strings.NewReader(form.Encode()))
+	r, err := http.NewRequestWithContext(s.t.Context(), method, s.pageURL, strings.NewReader(form.Encode()))
 	if err != nil {
 		return "", err
 	}
@@ -148,10 +148,10 @@ func (s *shopping) ask(browser *http.Client, form url.Values) (string, error) {
 	return string(a.Body), err
 }
 
-// truth asks the cluster what an order is.
-func (s *shopping) truth(key, cookie string) (string, error) {
+// actualStatus asks the cluster what an order is.
+func (s *shopBuyers) actualStatus(key, cookie string) (string, error) {
 	var found api.ReservationPage
-	a, err := apitest.Call(http.MethodGet, s.node, fmt.Sprintf("/v1/reservations?key=%s&buyer=%x", key, sha256.Sum256([]byte(cookie))), "", nil)
+	a, err := apitest.Call(http.MethodGet, s.adminAddr, fmt.Sprintf("/v1/reservations?key=%s&buyer=%x", key, sha256.Sum256([]byte(cookie))), "", nil)
 	if err = cmp.Or(err, json.Unmarshal(a.Body, &found)); err != nil || a.Status != http.StatusOK {
 		return string(a.Body), err
 	}
@@ -164,18 +164,18 @@ func (s *shopping) truth(key, cookie string) (string, error) {
 	return map[api.Status]string{api.StatusReserved: "held", api.StatusConfirmed: "paid"}[found.Data[0].Status], nil
 }
 
-func (s *shopping) note(what string, units int64) {
+func (s *shopBuyers) countUnits(what string, units int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.told[what] += units
+	s.unitsByStatus[what] += units
 }
 
-// TestCancelledInPython: asyncio gives up a call that waits for a unit, and then the unit comes.
-func TestCancelledInPython(t *testing.T) {
+// TestPythonAsyncCancellation: asyncio gives up a call that waits for a unit, and then the unit comes.
+func TestPythonAsyncCancellation(t *testing.T) {
 	node := sharedNodes(t)[0]
 	needClients(t)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/given-up", "", map[string]any{"on_hand": 1})
-	(&folder{t: t, dir: filepath.Join(clientsDir, "python")}).run("python3 -B - "+node.HTTP, []byte(`
+	(&shellDir{t: t, dir: filepath.Join(clientsDir, "python")}).run("python3 -B - "+node.HTTP, []byte(`
 import asyncio, sys, stockade
 async def main():
     client = stockade.AsyncStockade([sys.argv[1]])
@@ -198,10 +198,10 @@ func TestPostgresShop(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	at := startDev(t, "--nodes", "1")
+	dev := startDev(t, "--nodes", "1")
 	db := startPostgres(t)
 	needClients(t)
-	f := folder{t: t, dir: t.TempDir()}
+	f := shellDir{t: t, dir: t.TempDir()}
 	if err := os.CopyFS(f.dir+"/client", os.DirFS(filepath.Join(clientsDir, "typescript"))); err != nil {
 		t.Fatal(err)
 	}
@@ -215,7 +215,7 @@ func TestPostgresShop(t *testing.T) {
 	})
 	worker := exec.Command("npm", "start", "--prefix", f.dir+"/client/worker")
 	worker.Stderr, worker.SysProcAttr = new(clitest.SyncBuffer), &syscall.SysProcAttr{Setpgid: true}
-	worker.Env = append(os.Environ(), "STOCKADE_URL=http://"+at.HTTP, "STOCKADE_OPS_URL=http://"+at.Ops, "DATABASE_URL="+db.url)
+	worker.Env = append(os.Environ(), "STOCKADE_URL=http://"+dev.HTTP, "STOCKADE_OPS_URL=http://"+dev.Ops, "DATABASE_URL="+db.url)
 	if err := worker.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -223,7 +223,7 @@ func TestPostgresShop(t *testing.T) {
 		_ = syscall.Kill(-worker.Process.Pid, syscall.SIGTERM) // npm and what it has started
 		_ = worker.Wait()
 	})
-	in := func(sql, want string) {
+	expectQuery := func(sql, want string) {
 		t.Helper()
 		await.Eventually(t, sql, clitest.Timeout, func() error {
 			c, err := pgx.Connect(t.Context(), db.url)
@@ -238,10 +238,10 @@ func TestPostgresShop(t *testing.T) {
 			return nil
 		})
 	}
-	in(`INSERT INTO deliveries (sku, quantity) VALUES ('lamp', 7) RETURNING sku`, "lamp")
-	in(`SELECT available::text FROM products WHERE sku = 'lamp'`, "7")
+	expectQuery(`INSERT INTO deliveries (sku, quantity) VALUES ('lamp', 7) RETURNING sku`, "lamp")
+	expectQuery(`SELECT available::text FROM products WHERE sku = 'lamp'`, "7")
 	r := api.ReserveRequest{SKU: "lamp", Quantity: 2, Reference: "lamps-1"}
-	apitest.MustCall(t, http.StatusCreated, http.MethodPost, at.HTTP, "/v1/reservations", "", &r)
-	in(`SELECT available::text FROM products WHERE sku = 'lamp'`, "5")
-	in(`SELECT status FROM orders WHERE id = 'lamps-1'`, "reserved")
+	apitest.MustCall(t, http.StatusCreated, http.MethodPost, dev.HTTP, "/v1/reservations", "", &r)
+	expectQuery(`SELECT available::text FROM products WHERE sku = 'lamp'`, "5")
+	expectQuery(`SELECT status FROM orders WHERE id = 'lamps-1'`, "reserved")
 }

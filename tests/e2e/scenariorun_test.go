@@ -169,8 +169,8 @@ func (r *scenarioRun) request(line, key, body string) recordedCall {
 	})
 }
 
-// do sends a request that must succeed.
-func (r *scenarioRun) do(line, key, body string) recordedCall {
+// mustSucceed sends a request that must succeed.
+func (r *scenarioRun) mustSucceed(line, key, body string) recordedCall {
 	r.driver.t.Helper()
 	c := r.request(line, key, body)
 	if c.Status >= http.StatusMultipleChoices {
@@ -182,7 +182,7 @@ func (r *scenarioRun) do(line, key, body string) recordedCall {
 // post sends a POST request with a new idempotency key. The request must succeed, and is retried before each later step.
 func (r *scenarioRun) post(path, body string) recordedCall {
 	r.driver.t.Helper()
-	c := r.do("POST "+path, fmt.Sprintf("@key-%d", len(r.Keyed)), body)
+	c := r.mustSucceed("POST "+path, fmt.Sprintf("@key-%d", len(r.Keyed)), body)
 	r.Keyed = append(r.Keyed, c)
 	return c
 }
@@ -190,7 +190,7 @@ func (r *scenarioRun) post(path, body string) recordedCall {
 // create creates a SKU.
 func (r *scenarioRun) create(sku, body string) {
 	r.driver.t.Helper()
-	r.do("PUT /v1/skus/"+sku, sku, body)
+	r.mustSucceed("PUT /v1/skus/"+sku, sku, body)
 }
 
 // reserve creates a reservation, whose ID then replaces "$id".
@@ -202,11 +202,11 @@ func (r *scenarioRun) reserve(fields string) {
 // confirm confirms the latest reservation.
 func (r *scenarioRun) confirm() recordedCall {
 	r.driver.t.Helper()
-	return r.do("POST /v1/reservations/$id/confirm", "", "")
+	return r.mustSucceed("POST /v1/reservations/$id/confirm", "", "")
 }
 
-// rejects checks that a reserve request fails with an error code.
-func (r *scenarioRun) rejects(body, code string) {
+// expectRejection checks that a reserve request fails with an error code.
+func (r *scenarioRun) expectRejection(body, code string) {
 	r.driver.t.Helper()
 	if c := r.request("POST /v1/reservations", "", body); c.field("code") != code {
 		r.driver.t.Errorf("%v: want the error %s, but %v", r, code, c)
@@ -217,7 +217,7 @@ func (r *scenarioRun) rejects(body, code string) {
 func (r *scenarioRun) await(path, field string, satisfied func(string) bool) (value string) {
 	r.driver.t.Helper()
 	await.Eventually(r.driver.t, fmt.Sprintf("%v: %s has the expected value", r, field), clitest.Timeout, func() error {
-		c := r.do("GET "+path, "", "")
+		c := r.mustSucceed("GET "+path, "", "")
 		value = c.field(field)
 		if !satisfied(value) {
 			return fmt.Errorf("%v", c)
@@ -262,7 +262,7 @@ func (r *scenarioRun) checkStock() {
 	r.driver.t.Helper()
 	for sku, want := range r.Stock {
 		await.Eventually(r.driver.t, fmt.Sprintf("%v: %s has the stock %+v", r, sku, want), clitest.Timeout, func() error {
-			c := r.do("GET /v1/skus/"+sku+"/audit", "", "")
+			c := r.mustSucceed("GET /v1/skus/"+sku+"/audit", "", "")
 			var got api.Audit
 			err := json.Unmarshal(c.Response, &got)
 			if err == nil && (!got.Balanced || want != stockTotals{got.OnHand, got.Reserved, got.Committed}) {

@@ -25,13 +25,13 @@ var scenarios = []scenario{
 			r.expect("@mug", stockTotals{OnHand: 10, Reserved: 3})
 		},
 		func(r *scenarioRun) {
-			r.do("POST /v1/reservations/$id/extend", "", `{"ttl_seconds":600}`)
-			r.do("POST /v1/reservations/$id/confirm", "", `{"lines":[{"sku":"@tee","quantity":2},{"sku":"@mug","quantity":2}]}`)
+			r.mustSucceed("POST /v1/reservations/$id/extend", "", `{"ttl_seconds":600}`)
+			r.mustSucceed("POST /v1/reservations/$id/confirm", "", `{"lines":[{"sku":"@tee","quantity":2},{"sku":"@mug","quantity":2}]}`)
 			r.expect("@tee", stockTotals{OnHand: 10, Committed: 2})
 			r.expect("@mug", stockTotals{OnHand: 10, Committed: 2})
 		},
 		func(r *scenarioRun) {
-			r.rejects(`{"sku":"@tee","quantity":1,"buyer_id":"@ann"}`, "buyer-limit-exceeded")
+			r.expectRejection(`{"sku":"@tee","quantity":1,"buyer_id":"@ann"}`, "buyer-limit-exceeded")
 			r.post("/v1/reservations/$id/return", `{"lines":[{"sku":"@mug","quantity":1}]}`)
 			r.expect("@mug", stockTotals{OnHand: 10, Committed: 1})
 		},
@@ -41,18 +41,18 @@ var scenarios = []scenario{
 			r.create("@mug", `{"on_hand":5}`)
 			r.post("/v1/skus/@mug/restock", `{"quantity":7,"reference":"receipt"}`)
 			r.reserve(`"sku":"@mug","quantity":4`)
-			r.do("POST /v1/skus/@mug/pause", "", "")
+			r.mustSucceed("POST /v1/skus/@mug/pause", "", "")
 			r.expect("@mug", stockTotals{OnHand: 12, Reserved: 4})
 		},
 		func(r *scenarioRun) {
-			r.rejects(`{"sku":"@mug","quantity":1}`, "sku-paused")
+			r.expectRejection(`{"sku":"@mug","quantity":1}`, "sku-paused")
 			r.post("/v1/skus/@mug/adjust", `{"delta":-3,"reason":"broken"}`)
-			r.do("PATCH /v1/skus/@mug", "", `{"max_per_reservation":2}`)
+			r.mustSucceed("PATCH /v1/skus/@mug", "", `{"max_per_reservation":2}`)
 			r.expect("@mug", stockTotals{OnHand: 9, Reserved: 4})
 		},
 		func(r *scenarioRun) {
-			r.do("POST /v1/skus/@mug/resume", "", "")
-			r.do("POST /v1/reservations/$id/cancel", "", "")
+			r.mustSucceed("POST /v1/skus/@mug/resume", "", "")
+			r.mustSucceed("POST /v1/reservations/$id/cancel", "", "")
 			r.expectField("/v1/skus/@mug", "max_per_reservation", "2")
 			r.expect("@mug", stockTotals{OnHand: 9})
 		},
@@ -77,7 +77,7 @@ var scenarios = []scenario{
 		},
 		func(r *scenarioRun) {
 			r.post("/v1/reservations/$id/return", `{"lines":[{"sku":"@tee","quantity":1}],"from":"shipped"}`)
-			r.do("POST /v1/skus/@tee/ship", "", `{"sold_before":"2100-01-01T00:00:00Z"}`)
+			r.mustSucceed("POST /v1/skus/@tee/ship", "", `{"sold_before":"2100-01-01T00:00:00Z"}`)
 			r.expect("@tee", stockTotals{OnHand: 6})
 		},
 	}},
@@ -139,9 +139,9 @@ var scenarios = []scenario{
 		},
 		func(r *scenarioRun) {
 			r.create("@typo", `{"on_hand":0}`)
-			r.do("POST /v1/skus/@typo/pause", "", "")
-			r.do("DELETE /v1/skus/@typo", "", "")
-			r.do("POST /v1/buyers/erase", "", `{"buyer_id":"@ann"}`)
+			r.mustSucceed("POST /v1/skus/@typo/pause", "", "")
+			r.mustSucceed("DELETE /v1/skus/@typo", "", "")
+			r.mustSucceed("POST /v1/buyers/erase", "", `{"buyer_id":"@ann"}`)
 		},
 	}},
 	{"dated count, shipments and returns", format.Facts, []func(*scenarioRun){
@@ -186,33 +186,33 @@ var scenarios = []scenario{
 			r.expect("@large", stockTotals{OnHand: 9, Committed: 2})
 		},
 		func(r *scenarioRun) {
-			r.rejects(`{"sku":"@large","quantity":2,"buyer_id":"@ann"}`, "buyer-limit-exceeded")
-			r.do("POST /v1/reservations", "@lost", `{"sku":"@large","quantity":1,"buyer_id":"@ann"}`)
-			r.do("POST /v1/reservations/cancel", "", `{"idempotency_key":"@lost","buyer_id":"@ann"}`)
+			r.expectRejection(`{"sku":"@large","quantity":2,"buyer_id":"@ann"}`, "buyer-limit-exceeded")
+			r.mustSucceed("POST /v1/reservations", "@lost", `{"sku":"@large","quantity":1,"buyer_id":"@ann"}`)
+			r.mustSucceed("POST /v1/reservations/cancel", "", `{"idempotency_key":"@lost","buyer_id":"@ann"}`)
 		},
 	}},
 	{bulkScenario, format.Facts, []func(*scenarioRun){
 		func(r *scenarioRun) {
 			r.create("@a", `{"on_hand":1}`)
 			r.create("@b", `{"on_hand":2}`)
-			r.do("POST /v1/bulk", "@add", `{"prefix":"@","delta":5}`)
-			r.do("POST /v1/bulk", "@limit", `{"prefix":"@","rules":{"max_per_reservation":3}}`)
+			r.mustSucceed("POST /v1/bulk", "@add", `{"prefix":"@","delta":5}`)
+			r.mustSucceed("POST /v1/bulk", "@limit", `{"prefix":"@","rules":{"max_per_reservation":3}}`)
 			r.expect("@a", stockTotals{OnHand: 6})
 			r.expect("@b", stockTotals{OnHand: 7})
 		},
 		func(r *scenarioRun) {
-			r.do("POST /v1/bulk", "@add", `{"prefix":"@","delta":5}`) // A retry adds nothing.
-			r.do("POST /v1/bulk", "@pause", `{"prefix":"@","paused":true}`)
+			r.mustSucceed("POST /v1/bulk", "@add", `{"prefix":"@","delta":5}`) // A retry adds nothing.
+			r.mustSucceed("POST /v1/bulk", "@pause", `{"prefix":"@","paused":true}`)
 			r.expectField("/v1/skus/@a", "paused", "true")
 		},
 		func(r *scenarioRun) {
-			r.do("POST /v1/bulk/undo", "", `{"id":"@pause"}`)
+			r.mustSucceed("POST /v1/bulk/undo", "", `{"id":"@pause"}`)
 			r.expectField("/v1/skus/@a", "paused", "false")
 			r.expectField("/v1/skus/@b", "max_per_reservation", "3")
 		},
 		func(r *scenarioRun) {
-			r.do("POST /v1/bulk/undo", "", `{"id":"@limit"}`)
-			r.do("POST /v1/bulk/undo", "", `{"id":"@add"}`)
+			r.mustSucceed("POST /v1/bulk/undo", "", `{"id":"@limit"}`)
+			r.mustSucceed("POST /v1/bulk/undo", "", `{"id":"@add"}`)
 			r.expectField("/v1/skus/@b", "max_per_reservation", "0")
 			r.expect("@a", stockTotals{OnHand: 1})
 			r.expect("@b", stockTotals{OnHand: 2})

@@ -18,47 +18,47 @@ import (
 
 // What a shop's engineer ran into, each on a cluster of several shards of which the leader of one is killed.
 
-// put creates a SKU.
-func put(t *testing.T, at *process, sku string, policy map[string]any) {
+// createSKU creates a SKU.
+func createSKU(t *testing.T, at *process, sku string, policy map[string]any) {
 	t.Helper()
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, at.Ops, "/v1/skus/"+sku, "", policy)
 }
 
-// askAny has some node answer a request, also while another one is dead.
-func askAny(t *testing.T, nodes []*process, want int, method, path, key string, body any) apitest.Response {
+// callAnyNode has some node answer a request, also while another one is dead.
+func callAnyNode(t *testing.T, nodes []*process, want int, method, path, key string, body any) apitest.Response {
 	t.Helper()
-	a, err := insist(nodes, 0, clitest.Timeout, func(n *process) (apitest.Response, error) {
+	resp, err := sendWithRetries(nodes, 0, clitest.Timeout, func(n *process) (apitest.Response, error) {
 		if strings.HasPrefix(path, "/v1/skus/") {
 			return apitest.Call(method, n.Ops, path, key, body)
 		}
 		return apitest.Call(method, n.HTTP, path, key, body)
 	})
-	if err != nil || a.Status != want {
-		t.Fatalf("%s %s: %v, %d, not %d: %s", method, path, err, a.Status, want, a.Body)
+	if err != nil || resp.Status != want {
+		t.Fatalf("%s %s: %v, %d, not %d: %s", method, path, err, resp.Status, want, resp.Body)
 	}
-	return a
+	return resp
 }
 
 // reserveLines reserves a cart, and gives the answer as a reservation or as a problem.
 func reserveLines(t *testing.T, at *process, key, buyer string, lines ...api.Line) (r api.Reservation, p api.Problem) {
 	t.Helper()
-	a, err := apitest.Call(http.MethodPost, at.HTTP, "/v1/reservations", key, api.ReserveRequest{Lines: lines, BuyerID: buyer})
+	resp, err := apitest.Call(http.MethodPost, at.HTTP, "/v1/reservations", key, api.ReserveRequest{Lines: lines, BuyerID: buyer})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if a.Status == http.StatusCreated {
-		a.Decode(t, &r)
+	if resp.Status == http.StatusCreated {
+		resp.Decode(t, &r)
 	} else {
-		a.Decode(t, &p)
+		resp.Decode(t, &p)
 	}
 	return r, p
 }
 
-// TestAfterTheEndOfASale: when all units are held and the sale is over, nobody is told that there are too few units,
+// TestRejectionAfterSaleEnds: when all units are held and the sale is over, nobody is told that there are too few units,
 // and nobody waits for some.
-func TestAfterTheEndOfASale(t *testing.T) {
+func TestRejectionAfterSaleEnds(t *testing.T) {
 	nodes := sharedNodes(t)
-	put(t, nodes[0], "ending", map[string]any{"on_hand": 1})
+	createSKU(t, nodes[0], "ending", map[string]any{"on_hand": 1})
 	held := apitest.ReserveOne(t, nodes[0].HTTP, "ending", "ending")
 	apitest.MustCall(t, http.StatusOK, http.MethodPatch, nodes[0].Ops, "/v1/skus/ending", "", map[string]any{"sale_ends_at": time.Now().Add(500 * time.Millisecond)})
 	await.Eventually(t, "the sale ends", clitest.Timeout, func() error {
@@ -69,23 +69,23 @@ func TestAfterTheEndOfASale(t *testing.T) {
 		}
 		return nil
 	})
-	nodes[leaderOf(t, nodes, shardOfID(held.ID))].kill(t)
+	nodes[leaderIndex(t, nodes, shardOfID(held.ID))].kill(t)
 	for i := range 24 { // on all shards
 		var p api.Problem
 		body := map[string]any{"sku": "ending", "quantity": 1, "wait_ms": i % 2 * 3000}
-		askAny(t, nodes, http.StatusConflict, http.MethodPost, "/v1/reservations", fmt.Sprintf("ending-%d", i), body).Decode(t, &p)
+		callAnyNode(t, nodes, http.StatusConflict, http.MethodPost, "/v1/reservations", fmt.Sprintf("ending-%d", i), body).Decode(t, &p)
 		if p.Code != "sale-not-open" {
 			t.Errorf("request %d: %+v", i, p)
 		}
 	}
 }
 
-// TestRefusalsSayAll: a refused cart names every SKU that it lacks, and a key that was used before the fields that differ.
-func TestRefusalsSayAll(t *testing.T) {
+// TestRejectionDetails: a refused cart names every SKU that it lacks, and a key that was used before the fields that differ.
+func TestRejectionDetails(t *testing.T) {
 	nodes := sharedNodes(t)
 	lines := []api.Line{{SKU: "lack-a", Quantity: 2}, {SKU: "lack-b", Quantity: 1}, {SKU: "lack-c", Quantity: 5}, {SKU: "lack-d", Quantity: 3}}
 	for i, l := range lines {
-		put(t, nodes[0], l.SKU, map[string]any{"on_hand": []int{1, 100, 4, 0}[i]})
+		createSKU(t, nodes[0], l.SKU, map[string]any{"on_hand": []int{1, 100, 4, 0}[i]})
 	}
 	want := []api.Shortage{{SKU: "lack-a", Requested: 2, Available: 1}, {SKU: "lack-c", Requested: 5, Available: 4}, {SKU: "lack-d", Requested: 3}}
 	for i, key := range []string{"lack-1", "lack-2", "", ""} { // the last ones may be refused without asking a shard
@@ -106,15 +106,15 @@ func TestRefusalsSayAll(t *testing.T) {
 // is none. The leader of the cart's shard is killed meanwhile.
 func TestCartChanges(t *testing.T) {
 	nodes := sharedNodes(t)
-	put(t, nodes[0], "tee", map[string]any{"on_hand": 12, "max_per_buyer": 3})
-	put(t, nodes[0], "cap", map[string]any{"on_hand": 3})
+	createSKU(t, nodes[0], "tee", map[string]any{"on_hand": 12, "max_per_buyer": 3})
+	createSKU(t, nodes[0], "cap", map[string]any{"on_hand": 3})
 	held, _ := reserveLines(t, nodes[0], "order-1", "ann", api.Line{SKU: "tee", Quantity: 2})
 	for i := range 9 { // one unit is left, somewhere
 		reserveLines(t, nodes[i%3], fmt.Sprintf("others-%d", i), fmt.Sprintf("buyer-%d", i), api.Line{SKU: "tee", Quantity: 1})
 	}
 	change := func(first int, id, key string, body any) (r api.Reservation, p api.Problem) {
 		t.Helper()
-		a, err := insist(nodes, first, clitest.Timeout, func(n *process) (apitest.Response, error) {
+		a, err := sendWithRetries(nodes, first, clitest.Timeout, func(n *process) (apitest.Response, error) {
 			return apitest.Call(http.MethodPost, n.HTTP, "/v1/reservations/"+id+"/change", key, body)
 		})
 		if err != nil {
@@ -128,7 +128,7 @@ func TestCartChanges(t *testing.T) {
 		return r, p
 	}
 	three := map[string]any{"lines": []api.Line{{SKU: "cap", Quantity: 1}, {SKU: "tee", Quantity: 3}}}
-	killed := leaderOf(t, nodes, shardOfID(held.ID))
+	killed := leaderIndex(t, nodes, shardOfID(held.ID))
 	nodes[killed].kill(t)
 	r, p := change(killed, held.ID, "change-1", three)
 	if want := three["lines"]; r.ID != held.ID || r.Revision != 2 || !slices.Equal(r.Lines, want.([]api.Line)) {
@@ -155,7 +155,7 @@ func TestCartChanges(t *testing.T) {
 		t.Errorf("the first request again: %+v", now)
 	}
 	for sku, reserved := range map[string]int64{"tee": 12, "cap": 2} {
-		if got := audit(t, nodes[0].addresses, sku); got.Reserved != reserved {
+		if got := reconcileStock(t, nodes[0].addresses, sku); got.Reserved != reserved {
 			t.Errorf("%s: %+v", sku, got.Sums)
 		}
 	}
@@ -166,12 +166,12 @@ func TestCartChanges(t *testing.T) {
 func TestBundles(t *testing.T) {
 	const lamps, bulbs, tried = 10, 40, 14
 	nodes := sharedNodes(t)
-	put(t, nodes[0], "bundle-lamp", map[string]any{"on_hand": lamps})
-	put(t, nodes[0], "bundle-bulb", map[string]any{"on_hand": bulbs})
-	put(t, nodes[0], "bundle", map[string]any{"components": []api.Component{{SKU: "bundle-lamp", Quantity: 1}, {SKU: "bundle-bulb", Quantity: 3}}})
+	createSKU(t, nodes[0], "bundle-lamp", map[string]any{"on_hand": lamps})
+	createSKU(t, nodes[0], "bundle-bulb", map[string]any{"on_hand": bulbs})
+	createSKU(t, nodes[0], "bundle", map[string]any{"components": []api.Component{{SKU: "bundle-lamp", Quantity: 1}, {SKU: "bundle-bulb", Quantity: 3}}})
 	reserve := func(first, i int) (r api.Reservation, code string) {
 		t.Helper()
-		a, err := insist(nodes, first, clitest.Timeout, func(n *process) (apitest.Response, error) {
+		a, err := sendWithRetries(nodes, first, clitest.Timeout, func(n *process) (apitest.Response, error) {
 			return apitest.Call(http.MethodPost, n.HTTP, "/v1/reservations", fmt.Sprintf("bundle-%d", i), api.ReserveRequest{SKU: "bundle", Quantity: 1})
 		})
 		if err != nil {
@@ -196,7 +196,7 @@ func TestBundles(t *testing.T) {
 			sold = append(sold, r.ID)
 		}
 		if i == lamps/2 {
-			nodes[leaderOf(t, nodes, shardOfID(r.ID))].kill(t)
+			nodes[leaderIndex(t, nodes, shardOfID(r.ID))].kill(t)
 		}
 	}
 	startAll(t, nodes)
@@ -212,23 +212,23 @@ func TestBundles(t *testing.T) {
 		t.Errorf("after a cancellation: %+v", a)
 	}
 	for sku, reserved := range map[string]int64{"bundle-lamp": lamps - 1, "bundle-bulb": 3 * (lamps - 1), "bundle": 0} {
-		if got := audit(t, nodes[0].addresses, sku); got.Reserved != reserved {
+		if got := reconcileStock(t, nodes[0].addresses, sku); got.Reserved != reserved {
 			t.Errorf("%s: %+v", sku, got.Sums)
 		}
 	}
 }
 
-// TestLimitLater: a limit for buyers that is set while a SKU sells counts what they hold and have bought.
-func TestLimitLater(t *testing.T) {
+// TestBuyerLimitSetDuringSale: a limit for buyers that is set while a SKU sells counts what they hold and have bought.
+func TestBuyerLimitSetDuringSale(t *testing.T) {
 	nodes := sharedNodes(t)
-	put(t, nodes[0], "drop", map[string]any{"on_hand": 200})
+	createSKU(t, nodes[0], "drop", map[string]any{"on_hand": 200})
 	held, _ := reserveLines(t, nodes[0], "drop-1", "reseller", api.Line{SKU: "drop", Quantity: 50})
 	sold, _ := reserveLines(t, nodes[1], "drop-2", "regular", api.Line{SKU: "drop", Quantity: 1})
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[1].HTTP, "/v1/reservations/"+sold.ID+"/confirm", "", nil)
-	nodes[leaderOf(t, nodes, shardOfID(held.ID))].kill(t)
+	nodes[leaderIndex(t, nodes, shardOfID(held.ID))].kill(t)
 	await.Eventually(t, "the limit is in effect", clitest.Timeout, func() error {
 		var sku api.SKU
-		askAny(t, nodes, http.StatusOK, http.MethodPatch, "/v1/skus/drop", "", map[string]any{"max_per_buyer": 2}).Decode(t, &sku)
+		callAnyNode(t, nodes, http.StatusOK, http.MethodPatch, "/v1/skus/drop", "", map[string]any{"max_per_buyer": 2}).Decode(t, &sku)
 		if sku.EffectiveAt == 0 {
 			return fmt.Errorf("%+v", sku.Effect)
 		}
@@ -244,23 +244,23 @@ func TestLimitLater(t *testing.T) {
 		{"new", 0, http.StatusCreated, "reserved"},
 	} {
 		var b api.Buyer
-		askAny(t, nodes, http.StatusOK, http.MethodGet, "/v1/skus/drop/buyers/"+row.buyer, "", nil).Decode(t, &b)
+		callAnyNode(t, nodes, http.StatusOK, http.MethodGet, "/v1/skus/drop/buyers/"+row.buyer, "", nil).Decode(t, &b)
 		more := api.ReserveRequest{SKU: "drop", Quantity: 2, BuyerID: row.buyer}
-		a := askAny(t, nodes, row.status, http.MethodPost, "/v1/reservations", "drop-more-"+row.buyer, &more)
+		a := callAnyNode(t, nodes, row.status, http.MethodPost, "/v1/reservations", "drop-more-"+row.buyer, &more)
 		if b.Counted != row.counted || !strings.Contains(string(a.Body), row.says) {
 			t.Errorf("%s has %d: %s", row.buyer, b.Counted, a.Body)
 		}
 	}
 }
 
-// TestWarehouse: what is shipped leaves the house, and takes nothing that is for sale. Meanwhile the shelf is counted, and
+// TestShipmentsAndCounts: what is shipped leaves the house, and takes nothing that is for sale. Meanwhile the shelf is counted, and
 // the count is brought in late, and twice.
-func TestWarehouse(t *testing.T) {
+func TestShipmentsAndCounts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
 	nodes := sharedNodes(t)
-	put(t, nodes[0], "crate", map[string]any{"on_hand": 60})
+	createSKU(t, nodes[0], "crate", map[string]any{"on_hand": 60})
 	var sold []string
 	for i := range 12 { // at all shards
 		r, _ := reserveLines(t, nodes[i%3], fmt.Sprintf("crate-%d", i), fmt.Sprintf("buyer-%d", i), api.Line{SKU: "crate", Quantity: 2})
@@ -268,11 +268,11 @@ func TestWarehouse(t *testing.T) {
 		sold = append(sold, r.ID)
 	}
 	parcel := map[string]any{"lines": []api.Line{{SKU: "crate", Quantity: 1}}}
-	has := func(onHand, available int64) {
+	expectStock := func(onHand, available int64) {
 		t.Helper()
 		await.Eventually(t, "the books are right", clitest.Timeout, func() error {
 			var s api.SKU
-			askAny(t, nodes, http.StatusOK, http.MethodGet, "/v1/skus/crate?consistency=strong", "", nil).Decode(t, &s)
+			callAnyNode(t, nodes, http.StatusOK, http.MethodGet, "/v1/skus/crate?consistency=strong", "", nil).Decode(t, &s)
 			if s.OnHand != onHand || s.Available != available || s.Committed != onHand-available {
 				return fmt.Errorf("%+v", s)
 			}
@@ -282,48 +282,48 @@ func TestWarehouse(t *testing.T) {
 	killed := 0
 	for i, id := range sold {
 		if i == len(sold)/2 {
-			killed = leaderOf(t, nodes, shardOfID(id))
+			killed = leaderIndex(t, nodes, shardOfID(id))
 			nodes[killed].kill(t)
 		}
 		for range 2 {
-			askAny(t, nodes, http.StatusOK, http.MethodPost, "/v1/reservations/"+id+"/ship", "parcel-"+id, parcel)
+			callAnyNode(t, nodes, http.StatusOK, http.MethodPost, "/v1/reservations/"+id+"/ship", "parcel-"+id, parcel)
 		}
 	}
-	has(48, 36)
+	expectStock(48, 36)
 	for range 2 { // two were missing before the first parcel left
-		askAny(t, nodes, http.StatusOK, http.MethodPost, "/v1/skus/crate/count", "night", map[string]any{"counted": 58, "booked": 60})
+		callAnyNode(t, nodes, http.StatusOK, http.MethodPost, "/v1/skus/crate/count", "night", map[string]any{"counted": 58, "booked": 60})
 	}
-	has(46, 34)
-	audit(t, nodes[(killed+1)%len(nodes)].addresses, "crate")
+	expectStock(46, 34)
+	reconcileStock(t, nodes[(killed+1)%len(nodes)].addresses, "crate")
 }
 
-// TestBuyersWait: buyers of all shards stand on one list, whose leader is killed. What comes in then goes to the first of them.
-func TestBuyersWait(t *testing.T) {
+// TestWaitlistSurvivesFailover: buyers of all shards stand on one list, whose leader is killed. What comes in then goes to the first of them.
+func TestWaitlistSurvivesFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
 	nodes := sharedNodes(t)
-	put(t, nodes[0], "vinyl", map[string]any{"on_hand": 0})
+	createSKU(t, nodes[0], "vinyl", map[string]any{"on_hand": 0})
 	var waiting []string
 	join := func(i int) (r api.Reservation) {
 		t.Helper()
 		body := api.WaitlistRequest{SKU: "vinyl", Quantity: 1, BuyerID: fmt.Sprintf("fan-%d", i)}
-		askAny(t, nodes, http.StatusCreated, http.MethodPost, "/v1/waitlist", fmt.Sprintf("vinyl-%d", i), &body).Decode(t, &r)
+		callAnyNode(t, nodes, http.StatusCreated, http.MethodPost, "/v1/waitlist", fmt.Sprintf("vinyl-%d", i), &body).Decode(t, &r)
 		return r
 	}
 	for i := range 10 {
 		waiting = append(waiting, join(i).ID)
 	}
-	nodes[leaderOf(t, nodes, int(allocator.Anchor("vinyl", failoverShards)))].kill(t)
+	nodes[leaderIndex(t, nodes, int(allocator.Anchor("vinyl", sharedShardCount)))].kill(t)
 	if again := join(3); again.ID != waiting[3] || again.Status != api.StatusWaiting {
 		t.Errorf("repeated: %+v", again)
 	}
-	held := func(first int) {
+	expectOffers := func(first int) {
 		t.Helper()
 		await.Eventually(t, fmt.Sprint(first, " have got one"), clitest.Timeout, func() error {
 			for i, id := range waiting {
 				var r api.Reservation
-				askAny(t, nodes, http.StatusOK, http.MethodGet, "/v1/reservations/"+id, "", nil).Decode(t, &r)
+				callAnyNode(t, nodes, http.StatusOK, http.MethodGet, "/v1/reservations/"+id, "", nil).Decode(t, &r)
 				if (r.Status == api.StatusReserved) != (i < first) {
 					return fmt.Errorf("place %d: %+v", i+1, r)
 				}
@@ -332,16 +332,16 @@ func TestBuyersWait(t *testing.T) {
 		})
 	}
 	for range 2 {
-		askAny(t, nodes, http.StatusOK, http.MethodPost, "/v1/skus/vinyl/restock", "vinyl", map[string]int{"quantity": 4})
+		callAnyNode(t, nodes, http.StatusOK, http.MethodPost, "/v1/skus/vinyl/restock", "vinyl", map[string]int{"quantity": 4})
 	}
-	held(4)
-	askAny(t, nodes, http.StatusOK, http.MethodPost, "/v1/reservations/"+waiting[0]+"/cancel", "", nil)
+	expectOffers(4)
+	callAnyNode(t, nodes, http.StatusOK, http.MethodPost, "/v1/reservations/"+waiting[0]+"/cancel", "", nil)
 	waiting = waiting[1:]
-	held(4)
+	expectOffers(4)
 }
 
-// leaderOf finds the node that leads a shard.
-func leaderOf(t *testing.T, nodes []*process, shard int) int {
+// leaderIndex finds the node that leads a shard.
+func leaderIndex(t *testing.T, nodes []*process, shard int) int {
 	t.Helper()
 	var view api.Cluster
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/cluster", "", nil).Decode(t, &view)

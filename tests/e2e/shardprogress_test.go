@@ -13,79 +13,79 @@ import (
 	"stockade/router/api"
 )
 
-// lookTimeout limits one look at the cluster, which takes a second while a node is down.
-const lookTimeout = 3 * time.Second
+// progressReadTimeout limits one look at the cluster, which takes a second while a node is down.
+const progressReadTimeout = 3 * time.Second
 
-// works reports whether each shard makes progress, by how many commands its leader has
+// shardProgressTracker reports whether each shard makes progress, by how many commands its leader has
 // applied. A campaign gives every shard something to do: a third of its orders are for a
 // SKU that never runs short, with keys spread over all shards. The zero value is ready for
 // use by one goroutine.
-type works struct {
-	most   map[int]uint64 // most commands ever seen of each shard
-	before map[int]uint64 // commands when its leader was first seen since begin
+type shardProgressTracker struct {
+	maxApplied map[int]uint64 // most commands ever seen of each shard
+	baseline   map[int]uint64 // commands when its leader was first seen since begin
 }
 
-func (w *works) begin() { w.before = map[int]uint64{} }
+func (s *shardProgressTracker) resetBaseline() { s.baseline = map[int]uint64{} }
 
-// look asks one node after the other for the number of commands that the leader of each
+// readApplied asks one node after the other for the number of commands that the leader of each
 // shard has applied. Shards whose leader does not answer are left out: a replica that
 // catches up would look like progress.
-func (w *works) look(nodes []*process) (applied map[int]uint64, err error) {
-	if w.most == nil {
-		w.most, w.before = map[int]uint64{}, map[int]uint64{}
+func (s *shardProgressTracker) readApplied(nodes []*process) (applied map[int]uint64, err error) {
+	if s.maxApplied == nil {
+		s.maxApplied, s.baseline = map[int]uint64{}, map[int]uint64{}
 	}
-	client := &http.Client{Timeout: lookTimeout, Transport: apitest.Client.Transport}
+	client := &http.Client{Timeout: progressReadTimeout, Transport: apitest.Client.Transport}
 	for _, p := range nodes {
-		a, failed := apitest.CallWith(client, http.MethodGet, p.Ops, "/v1/cluster", "", nil)
-		if failed == nil && a.Status != http.StatusOK {
-			failed = fmt.Errorf("%s: %d %s", p.id, a.Status, a.Body)
+		resp, nodeErr := apitest.CallWith(client, http.MethodGet, p.Ops, "/v1/cluster", "", nil)
+		if nodeErr == nil && resp.Status != http.StatusOK {
+			nodeErr = fmt.Errorf("%s: %d %s", p.id, resp.Status, resp.Body)
 		}
 		var view api.Cluster
-		if failed == nil {
-			failed = json.Unmarshal(a.Body, &view)
+		if nodeErr == nil {
+			nodeErr = json.Unmarshal(resp.Body, &view)
 		}
-		if failed == nil {
-			return w.note(&view), nil
+		if nodeErr == nil {
+			return s.record(&view), nil
 		}
-		err = errors.Join(err, failed)
+		err = errors.Join(err, nodeErr)
 	}
 	return nil, err
 }
 
-// note takes what a node knows of the leaders.
-func (w *works) note(view *api.Cluster) (applied map[int]uint64) {
+// record takes what a node knows of the leaders.
+func (s *shardProgressTracker) record(view *api.Cluster) (applied map[int]uint64) {
 	applied = map[int]uint64{}
-	for _, s := range view.Shards {
-		w.most[s.Shard] = max(w.most[s.Shard], 0) // adds the shard
-		for _, r := range s.Replicas {
-			if s.Leader != nil && r.Node == *s.Leader {
-				applied[s.Shard] = r.Applied
-				w.most[s.Shard] = max(w.most[s.Shard], r.Applied)
+	for _, shard := range view.Shards {
+		s.maxApplied[shard.Shard] = max(s.maxApplied[shard.Shard], 0) // adds the shard
+		for _, r := range shard.Replicas {
+			if shard.Leader != nil && r.Node == *shard.Leader {
+				applied[shard.Shard] = r.Applied
+				s.maxApplied[shard.Shard] = max(s.maxApplied[shard.Shard], r.Applied)
 			}
 		}
 	}
 	return applied
 }
 
-// goOn is nil when each shard has applied commands since begin. Everything ever seen
+// checkProgress is nil when each shard has applied commands since begin. Everything ever seen
 // counts, since a new leader starts with the shard's earlier commands.
-func (w *works) goOn(nodes []*process) error {
+func (s *shardProgressTracker) checkProgress(nodes []*process) error {
 	known := map[int]uint64{}
-	for shard, n := range w.most {
+	for shard, n := range s.maxApplied {
 		known[shard] = n
 	}
-	applied, err := w.look(nodes)
-	if err != nil || len(w.most) == 0 {
-		return errors.Join(err, fmt.Errorf("%d shards are known", len(w.most)))
+	applied, err := s.readApplied(nodes)
+	if err != nil || len(s.maxApplied) == 0 {
+		return errors.Join(err, fmt.Errorf("%d shards are known", len(s.maxApplied)))
 	}
-	for shard := range w.most {
+	for shard := range s.maxApplied {
 		n, led := applied[shard]
-		before, seen := w.before[shard]
+		before, seen := s.baseline[shard]
 		switch {
 		case !led:
 			err = errors.Join(err, fmt.Errorf("shard %d has no leader that answers", shard))
 		case !seen:
-			w.before[shard] = max(n, known[shard])
+			s.baseline[shard] = max(n, known[shard])
 			err = errors.Join(err, fmt.Errorf("shard %d is there", shard))
 		case n <= before:
 			err = errors.Join(err, fmt.Errorf("shard %d has applied %d commands, as before", shard, n))
@@ -94,52 +94,52 @@ func (w *works) goOn(nodes []*process) error {
 	return err
 }
 
-// TestWorks: a shard without progress must be noticed among others.
-func TestWorks(t *testing.T) {
+// TestShardProgressTracker: a shard without progress must be noticed among others.
+func TestShardProgressTracker(t *testing.T) {
 	leader, view := "n1", api.Cluster{Shards: []api.Shard{{Shard: 0}, {Shard: 1}}}
-	replicas := func(shard int, of ...uint64) {
+	replicas := func(shard int, appliedCounts ...uint64) {
 		view.Shards[shard].Leader, view.Shards[shard].Replicas = &leader, nil
-		for i, applied := range of {
+		for i, applied := range appliedCounts {
 			view.Shards[shard].Replicas = append(view.Shards[shard].Replicas, api.Replica{Node: fmt.Sprintf("n%d", i+1), Applied: applied})
 		}
 	}
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if err := json.NewEncoder(w).Encode(view); err != nil {
+	s := httptest.NewServer(http.HandlerFunc(func(tracker http.ResponseWriter, _ *http.Request) {
+		if err := json.NewEncoder(tracker).Encode(view); err != nil {
 			t.Error(err)
 		}
 	}))
 	defer s.Close()
 	nodes := []*process{{id: "away", addresses: addresses{Ops: "127.0.0.1:1"}}, {id: "n1", addresses: addresses{Ops: s.Listener.Addr().String()}}}
-	var w works
-	want := func(what string, works bool) {
+	var tracker shardProgressTracker
+	expect := func(what string, wantProgress bool) {
 		t.Helper()
-		if err := w.goOn(nodes); (err == nil) != works {
+		if err := tracker.checkProgress(nodes); (err == nil) != wantProgress {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	w.begin()
-	if err := w.goOn(nodes[:1]); err == nil {
+	tracker.resetBaseline()
+	if err := tracker.checkProgress(nodes[:1]); err == nil {
 		t.Error("it works, and nobody answers")
 	}
 	replicas(0, 10, 9)
-	want("the first look, with a shard without a leader", false)
+	expect("the first look, with a shard without a leader", false)
 	replicas(1, 20, 20)
-	want("the first look at shard 1", false)
-	want("nothing has changed", false)
+	expect("the first look at shard 1", false)
+	expect("nothing has changed", false)
 	replicas(0, 11, 9)
-	want("shard 0 alone goes on", false)
+	expect("shard 0 alone goes on", false)
 	replicas(1, 20, 25)
-	want("a replica of shard 1 that does not lead goes on", false)
+	expect("a replica of shard 1 that does not lead goes on", false)
 	replicas(1, 21, 20)
-	want("both go on", true)
-	w.begin()
+	expect("both go on", true)
+	tracker.resetBaseline()
 	replicas(0, 5) // a leader that has just started
-	want("the first look since", false)
+	expect("the first look since", false)
 	replicas(0, 11)
 	replicas(1, 22)
-	want("shard 0 has what it had", false)
+	expect("shard 0 has what it had", false)
 	replicas(0, 12)
-	want("both have more", true)
-	view.Shards, w = nil, works{}
-	want("there are no shards", false)
+	expect("both have more", true)
+	view.Shards, tracker = nil, shardProgressTracker{}
+	expect("there are no shards", false)
 }

@@ -24,15 +24,15 @@ import (
 )
 
 const (
-	shopDays      = 2 // SHOP_DAYS asks for more
-	shopDaysEnv   = "SHOP_DAYS"
-	shopsInStreet = 10
-	shopActsADay  = 80
+	defaultShopDays   = 2 // SHOP_DAYS asks for more
+	shopDaysEnv       = "SHOP_DAYS"
+	shopCount         = 10
+	shopActionsPerDay = 80
 
-	night = 12 * time.Hour // longer than the retention
+	nightDuration = 12 * time.Hour // longer than the retention
 
-	// checkTimeout limits how long messages between shards are on their way.
-	checkTimeout = 15 * time.Second
+	// settleTimeout limits how long messages between shards are on their way.
+	settleTimeout = 15 * time.Second
 )
 
 // TestShopDay has small shops sell through one cluster for some days, with one selling shard and with three. Each does at random
@@ -47,58 +47,58 @@ func TestShopDay(t *testing.T) {
 		t.Skip("sets the clocks of processes, by code for amd64")
 	}
 	seed := chooseSeed(t)
-	days := int(numberFrom(t, shopDaysEnv, shopDays))
+	days := int(numberFromEnv(t, shopDaysEnv, defaultShopDays))
 	t.Logf("again: %s=%d %s=%d go test -count=1 -run '^%s$' ./tests/e2e", testseed.Env, seed, shopDaysEnv, days, t.Name())
-	for _, selling := range []int{1, 3} {
-		t.Run(fmt.Sprint(selling, " selling"), func(t *testing.T) {
+	for _, activeShards := range []int{1, 3} {
+		t.Run(fmt.Sprint(activeShards, " selling"), func(t *testing.T) {
 			t.Parallel() // nodes that start and elect leaders leave the processors idle
-			s := newStreet(t, seed, selling)
+			s := newShopCluster(t, seed, activeShards)
 			for day := range days {
 				if day > 0 {
-					s.sleep()
+					s.runNight()
 				}
-				s.work(day)
+				s.runDay(day)
 			}
-			s.report()
+			s.logResponseCounts()
 		})
 	}
 }
 
-// street is a cluster with the shops that sell through it.
-type street struct {
-	t       *testing.T
-	rand    *rand.Rand
-	nodes   []*process
-	selling int           // shards
-	ahead   time.Duration // of the nodes' clocks before that of this machine
-	nights  []time.Time   // when each began
-	shops   []*smallShop
-	acts    atomic.Int64
+// shopCluster is a cluster with the shops that sell through it.
+type shopCluster struct {
+	t            *testing.T
+	rand         *rand.Rand
+	nodes        []*process
+	activeShards int           // shards
+	clockOffset  time.Duration // of the nodes' clocks before that of this machine
+	nightStarts  []time.Time   // when each began
+	shops        []*modelShop
+	requestCount atomic.Int64
 }
 
-func newStreet(t *testing.T, seed uint64, selling int) *street {
+func newShopCluster(t *testing.T, seed uint64, activeShards int) *shopCluster {
 	t.Helper()
-	s := &street{t: t, rand: rand.New(rand.NewPCG(seed, 0)), selling: selling, nodes: newNodes(t.TempDir(), "--in-use", strconv.Itoa(selling), "--timer-slack", "0")}
+	s := &shopCluster{t: t, rand: rand.New(rand.NewPCG(seed, 0)), activeShards: activeShards, nodes: newNodes(t.TempDir(), "--in-use", strconv.Itoa(activeShards), "--timer-slack", "0")}
 	t.Cleanup(func() {
 		for _, p := range s.nodes {
-			if p.running() {
+			if p.isRunning() {
 				p.kill(t)
 			}
 		}
 	})
-	s.start()
+	s.startNodes()
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, s.nodes[0].Ops, "/v1/skus/crowd", "", map[string]any{"on_hand": 1_000_000})
-	for i := range shopsInStreet {
-		s.shops = append(s.shops, &smallShop{street: s, name: fmt.Sprint("shop", i), rand: rand.New(rand.NewPCG(seed, uint64(i+1))), did: map[string]int{}})
+	for i := range shopCount {
+		s.shops = append(s.shops, &modelShop{shopCluster: s, name: fmt.Sprint("shop", i), rand: rand.New(rand.NewPCG(seed, uint64(i+1))), responseCounts: map[string]int{}})
 	}
 	return s
 }
 
-// start starts the nodes that don't run, with the clocks of the others.
-func (s *street) start() {
+// startNodes starts the nodes that don't run, with the clocks of the others.
+func (s *shopCluster) startNodes() {
 	s.t.Helper()
 	for _, p := range s.nodes {
-		if p.running() {
+		if p.isRunning() {
 			continue
 		}
 		p.start(s.t)
@@ -108,13 +108,13 @@ func (s *street) start() {
 			}
 			return nil
 		})
-		advanceClock(s.t, p, int32(s.ahead/time.Second))
+		advanceClock(s.t, p, int32(s.clockOffset/time.Second))
 	}
 	startAll(s.t, s.nodes)
 }
 
-// work is a day in all shops, while nodes are killed.
-func (s *street) work(day int) {
+// runDay is a day in all shops, while nodes are killed.
+func (s *shopCluster) runDay(day int) {
 	s.t.Helper()
 	var open sync.WaitGroup
 	var left atomic.Int64
@@ -122,17 +122,17 @@ func (s *street) work(day int) {
 		left.Add(1)
 		open.Go(func() {
 			defer left.Add(-1)
-			shop.work(day)
+			shop.runDay(day)
 		})
 	}
 	for left.Load() > 0 {
 		for _, i := range s.rand.Perm(len(s.nodes))[:1+s.rand.IntN(len(s.nodes))] {
 			s.nodes[i].kill(s.t)
 		}
-		s.start()
-		busy := s.acts.Load() + shopsInStreet*shopActsADay/3
+		s.startNodes()
+		busy := s.requestCount.Load() + shopCount*shopActionsPerDay/3
 		await.Eventually(s.t, "the shops go on", 2*clitest.Timeout, func() error {
-			if left.Load() > 0 && s.acts.Load() < busy {
+			if left.Load() > 0 && s.requestCount.Load() < busy {
 				return errors.New("they stand still")
 			}
 			return nil
@@ -141,34 +141,34 @@ func (s *street) work(day int) {
 	open.Wait()
 }
 
-// sleep ends a day. In the morning everything is forgotten that may be.
-func (s *street) sleep() {
+// runNight ends a day. In the morning everything is forgotten that may be.
+func (s *shopCluster) runNight() {
 	s.t.Helper()
-	s.each((*smallShop).close)
-	last := s.fillPages()
-	s.each((*smallShop).late)
+	s.forEachShop((*modelShop).endOpenOrders)
+	last := s.fillRecordPages()
+	s.forEachShop((*modelShop).runEvening)
 	for _, p := range s.nodes {
 		p.kill(s.t)
 	}
-	s.nights = append(s.nights, time.Now().Add(s.ahead+night/4))
-	s.ahead += night
-	s.start()
+	s.nightStarts = append(s.nightStarts, time.Now().Add(s.clockOffset+nightDuration/4))
+	s.clockOffset += nightDuration
+	s.startNodes()
 	for _, id := range last {
 		await.Eventually(s.t, "the retention is over", clitest.Timeout, func() error {
-			a, err := apitest.Call(http.MethodGet, s.nodes[0].HTTP, "/v1/reservations/"+id, "", nil)
-			if err == nil && a.Status != http.StatusNotFound {
-				err = fmt.Errorf("%d %s", a.Status, a.Body)
+			resp, err := apitest.Call(http.MethodGet, s.nodes[0].HTTP, "/v1/reservations/"+id, "", nil)
+			if err == nil && resp.Status != http.StatusNotFound {
+				err = fmt.Errorf("%d %s", resp.Status, resp.Body)
 			}
 			return err
 		})
 	}
 }
 
-// report logs how often each kind of request got which answer.
-func (s *street) report() {
+// logResponseCounts logs how often each kind of request got which answer.
+func (s *shopCluster) logResponseCounts() {
 	all := map[string]int{}
 	for _, shop := range s.shops {
-		for what, n := range shop.did {
+		for what, n := range shop.responseCounts {
 			all[what] += n
 		}
 	}
@@ -177,8 +177,8 @@ func (s *street) report() {
 	}
 }
 
-// each has all shops do something.
-func (s *street) each(do func(*smallShop)) {
+// forEachShop has all shops do something.
+func (s *shopCluster) forEachShop(do func(*modelShop)) {
 	var all sync.WaitGroup
 	for _, shop := range s.shops {
 		all.Go(func() { do(shop) })
@@ -186,9 +186,9 @@ func (s *street) each(do func(*smallShop)) {
 	all.Wait()
 }
 
-// fillPages has other people reserve and cancel so much that every page of records is full that has one of a shop: only then it is
+// fillRecordPages has other people reserve and cancel so much that every page of records is full that has one of a shop: only then it is
 // dropped. It gives a reservation of each shard that is dropped after them.
-func (s *street) fillPages() (last map[int]string) {
+func (s *shopCluster) fillRecordPages() (last map[int]string) {
 	s.t.Helper()
 	const crowd = 1000 // more than a page for each shard
 	for range 2 {
@@ -196,7 +196,7 @@ func (s *street) fillPages() (last map[int]string) {
 		for i := range reserve {
 			reserve[i] = api.ReserveBatchItem{IdempotencyKey: fmt.Sprint("crowd-", s.rand.Uint64()), ReserveRequest: api.ReserveRequest{SKU: "crowd", Quantity: 1}}
 		}
-		held, cancel := s.batch("/v1/reservations/batch", api.ReserveBatchRequest{Reservations: reserve}), make([]api.Action, crowd)
+		held, cancel := s.retryBatch("/v1/reservations/batch", api.ReserveBatchRequest{Reservations: reserve}), make([]api.Action, crowd)
 		last = map[int]string{}
 		for i, r := range held {
 			cancel[i] = api.Action{Op: api.ActionCancel, ID: r.Reservation.ID}
@@ -204,21 +204,21 @@ func (s *street) fillPages() (last map[int]string) {
 				last[shard] = r.Reservation.ID
 			}
 		}
-		s.batch("/v1/actions/batch", api.ActionsRequest{Actions: cancel})
+		s.retryBatch("/v1/actions/batch", api.ActionsRequest{Actions: cancel})
 	}
 	return last
 }
 
-// batch repeats a batch until all of it is done.
-func (s *street) batch(path string, body any) []api.BatchResult {
+// retryBatch repeats a batch until all of it is done.
+func (s *shopCluster) retryBatch(path string, body any) []api.BatchResult {
 	s.t.Helper()
 	var got api.BatchAnswer
 	await.Eventually(s.t, path, clitest.Timeout, func() error {
-		a, err := apitest.Call(http.MethodPost, s.nodes[0].HTTP, path, "", body)
-		if err != nil || a.Status != http.StatusOK {
-			return errors.Join(err, fmt.Errorf("%d %s", a.Status, a.Body))
+		resp, err := apitest.Call(http.MethodPost, s.nodes[0].HTTP, path, "", body)
+		if err != nil || resp.Status != http.StatusOK {
+			return errors.Join(err, fmt.Errorf("%d %s", resp.Status, resp.Body))
 		}
-		a.Decode(s.t, &got)
+		resp.Decode(s.t, &got)
 		if i := slices.IndexFunc(got.Results, func(r api.BatchResult) bool { return r.Reservation == nil }); i >= 0 {
 			return fmt.Errorf("%+v", got.Results[i].Problem)
 		}
@@ -227,65 +227,65 @@ func (s *street) batch(path string, body any) []api.BatchResult {
 	return got.Results
 }
 
-// work is a day in one shop.
-func (s *smallShop) work(day int) {
+// runDay is a day in one shop.
+func (s *modelShop) runDay(day int) {
 	if s.day = day; day == 0 {
-		s.open()
+		s.createSKUs()
 	} else {
-		s.wakeUp()
+		s.runMorning()
 	}
-	for range shopActsADay {
+	for range shopActionsPerDay {
 		if s.failed {
 			return
 		}
-		s.act()
+		s.runRandomAction()
 		if s.rand.IntN(4) == 0 {
-			s.check()
+			s.checkStock()
 		}
 	}
 	s.checkAll()
 }
 
-// close ends all open orders, so that no page of records is kept for them.
-func (s *smallShop) close() {
+// endOpenOrders ends all open orders, so that no page of records is kept for them.
+func (s *modelShop) endOpenOrders() {
 	for _, o := range s.orders {
 		switch {
 		case s.failed || o.status != api.StatusReserved:
 		case s.rand.IntN(2) == 0:
-			s.giveUp(o)
+			s.cancelOrder(o)
 		default:
 			s.confirm(o, nil, 0, map[string]any{})
 		}
 	}
 }
 
-// late is what still happens in the evening.
-func (s *smallShop) late() {
-	for range shopActsADay / 10 {
+// runEvening is what still happens in the evening.
+func (s *modelShop) runEvening() {
+	for range shopActionsPerDay / 10 {
 		if !s.failed {
-			s.act()
+			s.runRandomAction()
 		}
 	}
 	s.checkAll()
 }
 
-// wakeUp finds out what has expired, and tells everything of the days before once more.
-func (s *smallShop) wakeUp() {
+// runMorning finds out what has expired, and tells everything of the days before once more.
+func (s *modelShop) runMorning() {
 	for _, o := range s.orders {
-		if o.status == api.StatusReserved && !o.long {
-			o.status, o.day = api.StatusExpired, s.day
+		if o.status == api.StatusReserved && !o.extended {
+			o.status, o.endedDay = api.StatusExpired, s.day
 		}
 	}
 	s.checkAll()
-	for _, i := range s.rand.Perm(len(s.notes)) {
+	for _, i := range s.rand.Perm(len(s.operations)) {
 		if !s.failed {
-			s.tell(s.notes[i])
-			s.refill()
+			s.sendAndCheck(s.operations[i])
+			s.restockShortfalls()
 		}
 	}
 	for _, i := range s.rand.Perm(len(s.orders)) {
 		if !s.failed {
-			s.place(s.orders[i])
+			s.sendReserve(s.orders[i])
 		}
 	}
 	s.checkAll()

@@ -20,8 +20,8 @@ import (
 // does not want work any more. It leaves its temporary directory, which the next dev removes.
 func TestSecondSignal(t *testing.T) {
 	p := &process{id: "dev", dir: t.TempDir(), args: clitest.OnFreePorts("dev", "--nodes", "1", "--shards", "1")}
-	p.startFor(t)
-	p.ready(t)
+	p.startWithCleanup(t)
+	p.waitUntilReady(t)
 	c, err := net.Dial("tcp", p.HTTP)
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func TestSecondSignal(t *testing.T) {
 		}
 		return nil
 	})
-	if !p.running() {
+	if !p.isRunning() {
 		t.Fatal("the stop did not wait for the request")
 	}
 	p.signal(t, syscall.SIGTERM)
@@ -65,7 +65,7 @@ func TestSecondSignal(t *testing.T) {
 	}
 	before := left()
 	p.start(t)
-	p.ready(t)
+	p.waitUntilReady(t)
 	if left() == before || !strings.Contains(p.logTail(), "removed temporary directories") || !strings.Contains(p.logTail(), before) {
 		t.Errorf("%s is not removed, or the log does not say so: %s", before, p.logTail())
 	}

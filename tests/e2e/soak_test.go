@@ -28,76 +28,76 @@ const (
 
 	// soakRetention is shorter than the first window of a soak, so that retained data has
 	// reached its full size before anything is compared.
-	soakRetention = 5 * time.Minute
-	soakWindow    = 10 * time.Minute
-	soakSample    = 10 * time.Second
-	perWindow     = int(soakWindow / soakSample)
-	soakFlat      = 0.10 // most that the mean of a window may differ from the second one's
+	soakRetention      = 5 * time.Minute
+	soakWindow         = 10 * time.Minute
+	soakSampleInterval = 10 * time.Second
+	samplesPerWindow   = int(soakWindow / soakSampleInterval)
+	maxGaugeDrift      = 0.10 // most that the mean of a window may differ from the second one's
 
 	// A long soak moves leaderships in its first window, by stopping each node for a while.
 	// Raft keeps connections of former leaders, up to two per shard and peer. This way most
 	// are made at once, not whenever a busy machine causes an election.
-	soakMoves    = 9
-	soakMovePace = 50 * time.Second
-	soakStopped  = 3 * time.Second
+	soakLeaderMoves        = 9
+	soakLeaderMoveInterval = 50 * time.Second
+	soakPauseDuration      = 3 * time.Second
 
-	soakClients = 16
-	soakPace    = 100 * time.Millisecond // between two reservations of a client: a busy machine can keep this pace too
-	soakSKUs    = 20
-	soakStock   = 2_000
+	soakClients         = 16
+	soakReserveInterval = 100 * time.Millisecond // between two reservations of a client: a busy machine can keep this pace too
+	soakSKUs            = 20
+	soakStock           = 2_000
 )
 
-// gauges must not grow under a steady load, in bytes, files and goroutines. A window counts
+// soakGauges must not grow under a steady load, in bytes, files and goroutines. A window counts
 // by its mean; disk space, which changes by whole log segments, by its minimum.
-var gauges = []struct {
+var soakGauges = []struct {
 	name  string
 	read  func(p *process) (float64, error)
 	least bool
 }{
 	{"resident memory", residentMemory, false},
 	{"disk", diskBytes, true},
-	{"descriptors", descriptors, false},
-	{"goroutines", goroutines, false},
+	{"descriptors", openFileCount, false},
+	{"goroutines", goroutineCount, false},
 }
 
 // TestSoak makes reservations at a steady pace, and watches the resources of three real
 // processes. They must be stable from the second ten minutes on; a run shorter than half an
 // hour only checks that the units add up.
 func TestSoak(t *testing.T) {
-	minutes := askedFor(t, soakMinutesEnv, "soak")
-	s := &soak{t: t, nodes: newNodes(t.TempDir(), "--shards", "3", "--in-use", "3", "--retention", soakRetention.String())}
+	minutes := numberFromEnvOrSkip(t, soakMinutesEnv, "soak")
+	s := &soakRun{t: t, nodes: newNodes(t.TempDir(), "--shards", "3", "--in-use", "3", "--retention", soakRetention.String())}
 	for _, p := range s.nodes {
-		p.startFor(t)
+		p.startWithCleanup(t)
 	}
 	startAll(t, s.nodes)
-	s.stock()
+	s.createSKUs()
 	s.start()
-	lasts := time.Duration(minutes * float64(time.Minute))
-	if lasts > 2*soakWindow {
+	duration := time.Duration(minutes * float64(time.Minute))
+	if duration > 2*soakWindow {
 		s.clients.Go(s.moveLeaders)
 	}
-	s.watch(lasts)
+	s.sampleGauges(duration)
 	s.stop()
 	s.report()
 	s.verify()
 }
 
-// soak is one run. Samples are taken by one goroutine.
-type soak struct {
-	t       *testing.T
-	nodes   []*process
-	lives   atomic.Int64 // reservations that were made
-	refused atomic.Int64
-	late    atomic.Int64 // holds that expired before their client's next request
-	over    atomic.Bool
-	clients sync.WaitGroup
-	began   time.Time
-	samples [][]float64 // by node and gauge: node*len(gauges)+gauge
+// soakRun is one run. Samples are taken by one goroutine.
+type soakRun struct {
+	t            *testing.T
+	nodes        []*process
+	reserved     atomic.Int64 // reservations that were made
+	rejected     atomic.Int64
+	expiredEarly atomic.Int64 // holds that expired before their client's next request
+	stopping     atomic.Bool
+	clients      sync.WaitGroup
+	began        time.Time
+	samples      [][]float64 // by node and gauge: node*len(gauges)+gauge
 }
 
-// stock creates the SKUs. The first has so few units that many requests are refused or
+// createSKUs creates the SKUs. The first has so few units that many requests are refused or
 // wait.
-func (s *soak) stock() {
+func (s *soakRun) createSKUs() {
 	for i := range soakSKUs {
 		units := soakStock
 		if i == 0 {
@@ -110,18 +110,18 @@ func (s *soak) stock() {
 func soakSKU(i int) string { return fmt.Sprintf("soak-%d", i) }
 
 // start starts the clients.
-func (s *soak) start() {
+func (s *soakRun) start() {
 	s.began = time.Now()
 	for i := range soakClients {
 		s.clients.Go(func() {
-			c := &soakClient{s: s, number: i, rand: rand.New(rand.NewPCG(uint64(i), 1)), http: &http.Client{
+			c := &soakClient{run: s, number: i, rand: rand.New(rand.NewPCG(uint64(i), 1)), http: &http.Client{
 				Timeout: apitest.Client.Timeout, Transport: &http.Transport{},
 			}}
-			pace := time.NewTicker(soakPace)
+			pace := time.NewTicker(soakReserveInterval)
 			defer pace.Stop()
-			for n := 0; !s.over.Load() && !s.t.Failed(); n++ {
+			for n := 0; !s.stopping.Load() && !s.t.Failed(); n++ {
 				<-pace.C
-				if err := c.live(n); err != nil {
+				if err := c.runReservation(n); err != nil {
 					s.t.Errorf("client %d: %v", i, err)
 				}
 				if n%500 == 499 {
@@ -134,14 +134,14 @@ func (s *soak) start() {
 }
 
 // moveLeaders stops one node after the other for a while.
-func (s *soak) moveLeaders() {
-	pace := time.NewTicker(soakMovePace)
+func (s *soakRun) moveLeaders() {
+	pace := time.NewTicker(soakLeaderMoveInterval)
 	defer pace.Stop()
-	for i := range soakMoves {
+	for i := range soakLeaderMoves {
 		<-pace.C
 		victim := s.nodes[i%len(s.nodes)]
 		victim.signal(s.t, syscall.SIGSTOP)
-		<-time.After(soakStopped)
+		<-time.After(soakPauseDuration)
 		victim.signal(s.t, syscall.SIGCONT)
 	}
 }
@@ -150,14 +150,14 @@ func (s *soak) moveLeaders() {
 // node, so that their number does not depend on the machine's speed; they are replaced from
 // time to time.
 type soakClient struct {
-	s      *soak
+	run    *soakRun
 	number int
 	rand   *rand.Rand
 	http   *http.Client
 }
 
-// live makes one reservation, which is confirmed and returned, canceled, or left to expire.
-func (c *soakClient) live(n int) error {
+// runReservation makes one reservation, which is confirmed and returned, canceled, or left to expire.
+func (c *soakClient) runReservation(n int) error {
 	id, err := c.reserve(n)
 	if err != nil || id == "" {
 		return err
@@ -168,27 +168,27 @@ func (c *soakClient) live(n int) error {
 		if step == "extend" {
 			body = map[string]any{"ttl_seconds": 10}
 		}
-		a, err := c.insist(http.MethodPost, "/v1/reservations/"+id+"/"+step, "", body)
-		if err == nil && a.Status == http.StatusGone && expired(a.Body) {
-			c.s.late.Add(1) // the first node was stopped for longer than the hold
+		resp, err := c.sendWithRetries(http.MethodPost, "/v1/reservations/"+id+"/"+step, "", body)
+		if err == nil && resp.Status == http.StatusGone && isValidExpiryResponse(resp.Body) {
+			c.run.expiredEarly.Add(1) // the first node was stopped for longer than the hold
 			return nil
 		}
-		if err == nil && a.Status != http.StatusOK {
-			err = fmt.Errorf("%d %s", a.Status, a.Body)
+		if err == nil && resp.Status != http.StatusOK {
+			err = fmt.Errorf("%d %s", resp.Status, resp.Body)
 		}
 		if err != nil {
 			return fmt.Errorf("%s %s: %w", step, id, err)
 		}
 	}
-	a, err := c.insist(http.MethodGet, "/v1/reservations/"+id, "", nil)
-	if err == nil && a.Status != http.StatusOK {
-		err = fmt.Errorf("read %s: %d %s", id, a.Status, a.Body)
+	resp, err := c.sendWithRetries(http.MethodGet, "/v1/reservations/"+id, "", nil)
+	if err == nil && resp.Status != http.StatusOK {
+		err = fmt.Errorf("read %s: %d %s", id, resp.Status, resp.Body)
 	}
 	return err
 }
 
-// expired reports whether an answer says correctly that a reservation has expired.
-func expired(body []byte) bool {
+// isValidExpiryResponse reports whether an answer says correctly that a reservation has expired.
+func isValidExpiryResponse(body []byte) bool {
 	var p struct {
 		Code        string
 		Reservation struct {
@@ -206,43 +206,43 @@ func (c *soakClient) reserve(n int) (string, error) {
 	if sku == 0 {
 		body["wait_ms"] = 20
 	}
-	a, err := c.insist(http.MethodPost, "/v1/reservations", fmt.Sprintf("soak-%d-%d", c.number, n), body)
+	resp, err := c.sendWithRetries(http.MethodPost, "/v1/reservations", fmt.Sprintf("soak-%d-%d", c.number, n), body)
 	switch {
 	case err != nil:
 		return "", err
-	case a.Status == http.StatusConflict:
-		c.s.refused.Add(1)
+	case resp.Status == http.StatusConflict:
+		c.run.rejected.Add(1)
 		return "", nil
-	case a.Status != http.StatusCreated:
-		return "", fmt.Errorf("reserve %v: %d %s", body, a.Status, a.Body)
+	case resp.Status != http.StatusCreated:
+		return "", fmt.Errorf("reserve %v: %d %s", body, resp.Status, resp.Body)
 	}
-	c.s.lives.Add(1)
-	match := reservationID.FindSubmatch(a.Body)
+	c.run.reserved.Add(1)
+	match := reservationIDPattern.FindSubmatch(resp.Body)
 	if match == nil {
-		return "", fmt.Errorf("no id in %s", a.Body)
+		return "", fmt.Errorf("no id in %s", resp.Body)
 	}
 	return string(match[1]), nil
 }
 
-// insist sends a request, to any node first, until it has a final answer.
-func (c *soakClient) insist(method, path, key string, body any) (apitest.Response, error) {
-	return insist(c.s.nodes, c.rand.IntN(len(c.s.nodes)), clitest.Timeout, func(p *process) (apitest.Response, error) {
+// sendWithRetries sends a request, to any node first, until it has a final answer.
+func (c *soakClient) sendWithRetries(method, path, key string, body any) (apitest.Response, error) {
+	return sendWithRetries(c.run.nodes, c.rand.IntN(len(c.run.nodes)), clitest.Timeout, func(p *process) (apitest.Response, error) {
 		return apitest.CallWith(c.http, method, p.HTTP, path, key, body)
 	})
 }
 
-var reservationID = regexp.MustCompile(`"id": ?"([^"]+)"`)
+var reservationIDPattern = regexp.MustCompile(`"id": ?"([^"]+)"`)
 
-// watch takes samples and reports each window.
-func (s *soak) watch(lasts time.Duration) {
-	every := min(soakSample, lasts/4)
+// sampleGauges takes samples and reports each window.
+func (s *soakRun) sampleGauges(duration time.Duration) {
+	every := min(soakSampleInterval, duration/4)
 	tick := time.NewTicker(every)
 	defer tick.Stop()
-	for end := time.Now().Add(lasts); time.Now().Before(end) && !s.t.Failed(); {
+	for end := time.Now().Add(duration); time.Now().Before(end) && !s.t.Failed(); {
 		<-tick.C
-		row := make([]float64, 0, len(s.nodes)*len(gauges))
+		row := make([]float64, 0, len(s.nodes)*len(soakGauges))
 		for _, p := range s.nodes {
-			for _, g := range gauges {
+			for _, g := range soakGauges {
 				v, err := g.read(p)
 				if err != nil || v <= 0 {
 					s.t.Fatalf("%s of %s: %v %v", g.name, p.id, v, err)
@@ -251,27 +251,27 @@ func (s *soak) watch(lasts time.Duration) {
 			}
 		}
 		s.samples = append(s.samples, row)
-		if len(s.samples)%perWindow == 0 {
-			s.t.Logf("%v: %d reservations, %d refusals, %d too late, %.0f", time.Since(s.began).Round(time.Second), s.lives.Load(), s.refused.Load(), s.late.Load(), row)
+		if len(s.samples)%samplesPerWindow == 0 {
+			s.t.Logf("%v: %d reservations, %d refusals, %d too late, %.0f", time.Since(s.began).Round(time.Second), s.reserved.Load(), s.rejected.Load(), s.expiredEarly.Load(), row)
 		}
 	}
 }
 
 // stop stops the clients and waits for them.
-func (s *soak) stop() {
-	s.over.Store(true)
+func (s *soakRun) stop() {
+	s.stopping.Store(true)
 	s.clients.Wait()
 }
 
 // report shows all full windows, per node and in total. Only the total must stay near the
 // second window: a node's values change whenever another becomes leader of a shard.
-func (s *soak) report() {
+func (s *soakRun) report() {
 	var table strings.Builder
-	for g, gauge := range gauges {
-		all := make([]float64, len(s.samples)/perWindow)
+	for g, gauge := range soakGauges {
+		all := make([]float64, len(s.samples)/samplesPerWindow)
 		for n, node := range s.nodes {
 			fmt.Fprintf(&table, "\n%-4s %-16s", node.id, gauge.name)
-			for w, v := range s.windows(n*len(gauges)+g, gauge.least) {
+			for w, v := range s.windowValues(n*len(soakGauges)+g, gauge.least) {
 				fmt.Fprintf(&table, " %12.0f", v)
 				all[w] += v
 			}
@@ -279,7 +279,7 @@ func (s *soak) report() {
 		fmt.Fprintf(&table, "\nall  %-16s", gauge.name)
 		for w, sum := range all {
 			fmt.Fprintf(&table, " %12.0f", sum)
-			if w > 1 && math.Abs(sum-all[1]) > soakFlat*all[1] {
+			if w > 1 && math.Abs(sum-all[1]) > maxGaugeDrift*all[1] {
 				s.t.Errorf("%s: %.0f in the ten minutes from minute %.0f on, %.0f in those from minute %.0f on",
 					gauge.name, sum, float64(w)*soakWindow.Minutes(), all[1], soakWindow.Minutes())
 			}
@@ -287,21 +287,21 @@ func (s *soak) report() {
 	}
 	took := time.Since(s.began)
 	s.t.Logf("%d reservations and %d refusals in %v (%.0f lives/s); %d samples, the last is %.0f; by ten minutes each:%s",
-		s.lives.Load(), s.refused.Load(), took.Round(time.Second), float64(s.lives.Load()+s.refused.Load())/took.Seconds(),
+		s.reserved.Load(), s.rejected.Load(), took.Round(time.Second), float64(s.reserved.Load()+s.rejected.Load())/took.Seconds(),
 		len(s.samples), s.samples[len(s.samples)-1], &table)
 }
 
-// windows are the values of one gauge of one node by window: means, or minimums if least.
-func (s *soak) windows(i int, least bool) []float64 {
-	all := make([]float64, len(s.samples)/perWindow)
+// windowValues are the values of one gauge of one node by window: means, or minimums if least.
+func (s *soakRun) windowValues(i int, useMinimum bool) []float64 {
+	all := make([]float64, len(s.samples)/samplesPerWindow)
 	for w := range all {
-		rows := s.samples[w*perWindow : (w+1)*perWindow]
+		rows := s.samples[w*samplesPerWindow : (w+1)*samplesPerWindow]
 		low := math.Inf(1)
 		for _, row := range rows {
-			all[w] += row[i] / float64(perWindow)
+			all[w] += row[i] / float64(samplesPerWindow)
 			low = min(low, row[i])
 		}
-		if least {
+		if useMinimum {
 			all[w] = low
 		}
 	}
@@ -310,13 +310,13 @@ func (s *soak) windows(i int, least bool) []float64 {
 
 // verify checks that every unit has come back: nothing was sold for good, and all holds
 // end.
-func (s *soak) verify() {
-	if s.lives.Load() == 0 || s.refused.Load() == 0 {
-		s.t.Errorf("%d reservations and %d refusals", s.lives.Load(), s.refused.Load())
+func (s *soakRun) verify() {
+	if s.reserved.Load() == 0 || s.rejected.Load() == 0 {
+		s.t.Errorf("%d reservations and %d refusals", s.reserved.Load(), s.rejected.Load())
 	}
 	for i := range soakSKUs {
 		await.Eventually(s.t, soakSKU(i)+" has all its units back", clitest.Timeout, func() error {
-			got := audit(s.t, s.nodes[0].addresses, soakSKU(i))
+			got := reconcileStock(s.t, s.nodes[0].addresses, soakSKU(i))
 			if got.Available != got.OnHand || got.Reserved != 0 || got.Committed != 0 {
 				return fmt.Errorf("%+v", got)
 			}
@@ -331,20 +331,20 @@ func residentMemory(p *process) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return firstNumber(vmRSS, b, 1<<10)
+	return firstNumber(vmRSSPattern, b, 1<<10)
 }
 
-func goroutines(p *process) (float64, error) {
-	a, err := apitest.Call(http.MethodGet, p.Ops, "/metrics", "", nil)
+func goroutineCount(p *process) (float64, error) {
+	resp, err := apitest.Call(http.MethodGet, p.Ops, "/metrics", "", nil)
 	if err != nil {
 		return 0, err
 	}
-	return firstNumber(goGoroutines, a.Body, 1)
+	return firstNumber(goroutinesPattern, resp.Body, 1)
 }
 
 var (
-	vmRSS        = regexp.MustCompile(`(?m)^VmRSS:\s+(\d+) kB$`)
-	goGoroutines = regexp.MustCompile(`(?m)^go_goroutines (\d+)$`)
+	vmRSSPattern      = regexp.MustCompile(`(?m)^VmRSS:\s+(\d+) kB$`)
+	goroutinesPattern = regexp.MustCompile(`(?m)^go_goroutines (\d+)$`)
 )
 
 func firstNumber(pattern *regexp.Regexp, text []byte, unit float64) (float64, error) {
@@ -356,15 +356,15 @@ func firstNumber(pattern *regexp.Regexp, text []byte, unit float64) (float64, er
 	return v * unit, err
 }
 
-// descriptors counts what the process has open.
-func descriptors(p *process) (float64, error) {
+// openFileCount counts what the process has open.
+func openFileCount(p *process) (float64, error) {
 	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", p.cmd.Process.Pid))
 	return float64(len(open)), err
 }
 
 // diskBytes adds up the files of the data directory, ignoring those deleted meanwhile.
 func diskBytes(p *process) (sum float64, err error) {
-	err = filepath.WalkDir(p.data(), func(_ string, d fs.DirEntry, err error) error {
+	err = filepath.WalkDir(p.dataDir(), func(_ string, d fs.DirEntry, err error) error {
 		if os.IsNotExist(err) {
 			return nil
 		}

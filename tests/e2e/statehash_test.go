@@ -11,15 +11,15 @@ import (
 	"stockade/router/api"
 )
 
-// agree waits until all replicas of a shard have applied the same number of
+// checkReplicasAgree waits until all replicas of a shard have applied the same number of
 // commands, and compares their hashes. No test may write meanwhile.
-func agree(t *testing.T, nodes []*process) {
+func checkReplicasAgree(t *testing.T, nodes []*process) {
 	t.Helper()
 	var view api.Cluster
 	deadline := time.Now().Add(clitest.Timeout)
 	for {
 		apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/cluster", "", nil).Decode(t, &view)
-		err := sameCount(&view, len(nodes))
+		err := checkAppliedCountsEqual(&view, len(nodes))
 		if err == nil {
 			break
 		}
@@ -38,8 +38,8 @@ func agree(t *testing.T, nodes []*process) {
 	}
 }
 
-// sameCount is an error if a replica is missing or behind.
-func sameCount(view *api.Cluster, nodes int) error {
+// checkAppliedCountsEqual is an error if a replica is missing or behind.
+func checkAppliedCountsEqual(view *api.Cluster, nodes int) error {
 	for _, s := range view.Shards {
 		if len(s.Replicas) != nodes {
 			return fmt.Errorf("shard %d: %d of %d replicas answer", s.Shard, len(s.Replicas), nodes)

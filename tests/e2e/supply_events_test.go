@@ -15,15 +15,15 @@ import (
 	"stockade/router/client"
 )
 
-// TestSupplyIsTold: buyers buy at all shards, and the leader of the one that looks after the SKU is killed after the first
+// TestStockAlertEvents: buyers buy at all shards, and the leader of the one that looks after the SKU is killed after the first
 // event. Each event comes once.
-func TestSupplyIsTold(t *testing.T) {
+func TestStockAlertEvents(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
 	nodes := sharedNodes(t)
 	const sku = "supply"
-	put(t, nodes[0], sku, map[string]any{"on_hand": 12, "low_at": 5})
+	createSKU(t, nodes[0], sku, map[string]any{"on_hand": 12, "low_at": 5})
 	shop, err := client.New(client.Config{Nodes: []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}, Timeout: clitest.Timeout})
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func TestSupplyIsTold(t *testing.T) {
 		if step.buy < 0 {
 			apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].Ops, "/v1/skus/"+sku+"/restock", "supply", map[string]int{"quantity": -step.buy})
 		}
-		for told := ""; told == ""; {
+		for got := ""; got == ""; {
 			e, err, _ := next()
 			if err != nil {
 				t.Fatal(err)
@@ -65,12 +65,12 @@ func TestSupplyIsTold(t *testing.T) {
 			if e.Data.SKU == nil || e.Data.SKU.SKU != sku || !slices.Contains([]api.EventType{api.EventSKULow, api.EventSKUSoldOut, api.EventSKUBack}, e.Type) {
 				continue
 			}
-			if told = fmt.Sprint(e.Type, " ", e.Data.Left); told != step.want {
-				t.Fatalf("step %d: told %q, want %q", i, told, step.want)
+			if got = fmt.Sprint(e.Type, " ", e.Data.Left); got != step.want {
+				t.Fatalf("step %d: told %q, want %q", i, got, step.want)
 			}
 		}
 		if i == 0 {
-			nodes[leaderOf(t, nodes, int(allocator.Anchor(sku, failoverShards)))].kill(t)
+			nodes[leaderIndex(t, nodes, int(allocator.Anchor(sku, sharedShardCount)))].kill(t)
 		} else {
 			startAll(t, nodes)
 		}

@@ -21,8 +21,8 @@ import (
 	"stockade/router/client"
 )
 
-// certified makes certificates for processes in a directory, each for its name and address.
-func certified(t *testing.T, dir string, all []*process) {
+// createCertificates makes certificates for processes in a directory, each for its name and address.
+func createCertificates(t *testing.T, dir string, all []*process) {
 	t.Helper()
 	args := []string{"certs", "make", dir}
 	for _, p := range all {
@@ -36,28 +36,28 @@ func certified(t *testing.T, dir string, all []*process) {
 }
 
 // restart stops a process and starts it with other arguments at the end.
-func (p *process) restart(t *testing.T, more ...string) {
+func (p *process) restart(t *testing.T, extraArgs ...string) {
 	t.Helper()
 	p.signal(t, syscall.SIGTERM)
 	if code := p.wait(t); code != clitest.ExitOK {
 		t.Errorf("%s ended with %d", p.id, code)
 	}
-	p.args = append(p.args, more...)
+	p.args = append(p.args, extraArgs...)
 	p.start(t)
-	p.ready(t)
+	p.waitUntilReady(t)
 }
 
-// TestSecurityChangesWhileItSells turns a plain cluster into a secure one by two rolling restarts, and its
+// TestSecurityChangesUnderLoad turns a plain cluster into a secure one by two rolling restarts, and its
 // clients to TLS and a token. Then it changes its gossip keys, its certificates and its authority. No request fails.
-func TestSecurityChangesWhileItSells(t *testing.T) {
+func TestSecurityChangesUnderLoad(t *testing.T) {
 	nodes, dir := newNodes(t.TempDir()), filepath.Join(t.TempDir(), "certs")
 	for _, p := range nodes {
-		p.startFor(t)
+		p.startWithCleanup(t)
 	}
 	startAll(t, nodes)
 	router := startRouter(t, "r1", "--join", nodes[0].Gossip+","+nodes[1].Gossip)
 	all := append(slices.Clone(nodes), router)
-	certified(t, dir, all)
+	createCertificates(t, dir, all)
 	sold := map[string]int64{"plain": 0, "both": 0, "secure": 0} // by SKU
 	for sku := range sold {
 		apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 1_000_000})
@@ -66,10 +66,10 @@ func TestSecurityChangesWhileItSells(t *testing.T) {
 	for _, p := range all {
 		addrs = append(addrs, p.HTTP)
 	}
-	sold["plain"] = sellWhile(t, client.Config{Nodes: addrs, FixedNodes: true}, "plain", func(sold *atomic.Int64) {
+	sold["plain"] = reserveWithClient(t, client.Config{Nodes: addrs, FixedNodes: true}, "plain", func(sold *atomic.Int64) {
 		for _, p := range all {
 			p.restart(t, "--certs", filepath.Join(dir, p.id), "--accept-plain")
-			atLeast(t, sold, sold.Load()+100)
+			waitForReservations(t, sold, sold.Load()+100)
 		}
 	})
 	r := runCommand(t, "doctor", "--ops-url", "https://"+nodes[1].Ops, "--certs", dir)
@@ -89,22 +89,22 @@ func TestSecurityChangesWhileItSells(t *testing.T) {
 		c.Certificates = nil
 		return client.Config{Nodes: addrs, FixedNodes: true, TLS: c, Token: strings.TrimSpace(made.Stdout)}
 	}
-	sold["both"] = sellWhile(t, trust(), "both", func(sold *atomic.Int64) {
+	sold["both"] = reserveWithClient(t, trust(), "both", func(sold *atomic.Int64) {
 		for _, p := range all {
 			i := slices.Index(p.args, "--accept-plain")
 			p.args = slices.Delete(p.args, i, i+1)
 			p.restart(t)
-			atLeast(t, sold, sold.Load()+100)
+			waitForReservations(t, sold, sold.Load()+100)
 		}
-		changeSecurity(t, dir, all, 1, "add", "add-authority")
+		rotateSecrets(t, dir, all, 1, "add", "add-authority")
 	})
-	sold["secure"] = sellWhile(t, trust(), "secure", func(sold *atomic.Int64) {
-		changeSecurity(t, dir, all, 2, "use", "make")
-		atLeast(t, sold, sold.Load()+100)
-		changeSecurity(t, dir, all, 3, "remove", "remove-authority")
+	sold["secure"] = reserveWithClient(t, trust(), "secure", func(sold *atomic.Int64) {
+		rotateSecrets(t, dir, all, 2, "use", "make")
+		waitForReservations(t, sold, sold.Load()+100)
+		rotateSecrets(t, dir, all, 3, "remove", "remove-authority")
 		for _, p := range nodes { // new connections, by the new authority alone
 			p.restart(t)
-			atLeast(t, sold, sold.Load()+100)
+			waitForReservations(t, sold, sold.Load()+100)
 		}
 	})
 	for sku, want := range sold {
@@ -117,9 +117,9 @@ func TestSecurityChangesWhileItSells(t *testing.T) {
 	runCommand(t, "health", "--ops-url", "https://"+nodes[1].Ops).Expect(t, clitest.ExitError, "--certs or STOCKADE_CERTS")
 }
 
-// changeSecurity does one step of changing the gossip keys and the authority, and waits until all
+// rotateSecrets does one step of changing the gossip keys and the authority, and waits until all
 // processes have taken it over.
-func changeSecurity(t *testing.T, dir string, all []*process, step int, keys, authority string) {
+func rotateSecrets(t *testing.T, dir string, all []*process, step int, keys, authority string) {
 	t.Helper()
 	file := filepath.Join(dir, server.GossipKeys)
 	args := []string{"cluster", "keys", keys, "--gossip-key-file", file}

@@ -40,11 +40,11 @@ func TestUpgradeFromRelease(t *testing.T) {
 }
 
 func upgradeFrom(t *testing.T, from *release) {
-	old := from.program(t)
+	old := from.binaryPath(t)
 	u := startReleased(t, from)
 	u.campaign.start()
-	u.shop.open()
-	events := u.shop.read(old)
+	u.shop.createSKUs()
+	events := u.shop.startEventExport(old)
 	for range longestScenario() - 1 {
 		u.scenarios.advance(u.format)
 	}
@@ -64,9 +64,9 @@ func upgradeFrom(t *testing.T, from *release) {
 	waitForSnapshots(t, u.nodes[0], upgraded, 1)
 	u.restart(u.nodes[0], old)
 	u.restart(u.nodes[0], "")
-	uses(t, u.nodes[0], from.format)
+	waitForFormat(t, u.nodes[0], from.format)
 
-	u.whileSalesStopped(func() { finishUpgrade(t, u.shop.all...) })
+	u.whileSalesStopped(func() { finishUpgrade(t, u.shop.processes...) })
 	u.format = format.Newest
 	u.shop.finalized = true
 	u.check()
@@ -75,8 +75,8 @@ func upgradeFrom(t *testing.T, from *release) {
 	u.scenarios.retryAll()
 
 	u.campaign.stop()
-	u.campaign.verify(u.healed)
-	u.shop.close(events)
+	u.campaign.verify(u.healedAt)
+	u.shop.finishEventExport(events)
 	bench := exec.Command(old, "bench", "mix", "--client", "--warmup", "0s", "--duration", "3s", "--quiet",
 		"--ops-url", "http://"+u.router.Ops)
 	if out, err := bench.CombinedOutput(); err != nil {
@@ -92,65 +92,65 @@ func upgradeFrom(t *testing.T, from *release) {
 	}
 }
 
-// upgrade is a cluster whose processes change their version.
-type upgrade struct {
+// upgradeRun is a cluster whose processes change their version.
+type upgradeRun struct {
 	t         *testing.T
 	format    format.Version // that the cluster uses
 	nodes     []*process
 	router    *process
-	shop      *shop
+	shop      *replayShop
 	campaign  *campaign
 	scenarios *scenarioDriver
-	healed    []time.Time // the end of each restart
+	healedAt  []time.Time // the end of each restart
 }
 
 // startReleased starts three nodes and a router of a release.
-func startReleased(t *testing.T, from *release) *upgrade {
+func startReleased(t *testing.T, from *release) *upgradeRun {
 	t.Helper()
-	args := append(from.activeShards(6), "--snapshot-entries", "100")
-	u := &upgrade{t: t, format: from.format, nodes: newNodes(t.TempDir(), args...)}
+	args := append(from.activeShardFlags(6), "--snapshot-entries", "100")
+	u := &upgradeRun{t: t, format: from.format, nodes: newNodes(t.TempDir(), args...)}
 	begin := func(all ...*process) {
 		for _, p := range all {
-			p.program = from.program(t)
-			p.startFor(t)
+			p.program = from.binaryPath(t)
+			p.startWithCleanup(t)
 		}
 		startAll(t, all)
 	}
 	begin(u.nodes...)
 	u.router = newRouter(t, "r1", "--join", u.nodes[0].Gossip)
 	begin(u.router)
-	u.shop = &shop{t: t, all: append([]*process{u.router}, u.nodes...)}
+	u.shop = &replayShop{t: t, processes: append([]*process{u.router}, u.nodes...)}
 	u.campaign = newCampaign(t, 1, u.nodes, from.format >= format.Receipts)
 	u.scenarios = &scenarioDriver{t: t, client: apitest.Client}
-	for _, p := range u.shop.all {
+	for _, p := range u.shop.processes {
 		u.scenarios.servers = append(u.scenarios.servers, p.addresses)
 	}
 	return u
 }
 
 // restart restarts a process with a version, waits as an operator should, and checks the cluster.
-func (u *upgrade) restart(p *process, program string) {
+func (u *upgradeRun) restart(p *process, program string) {
 	u.t.Helper()
 	u.t.Logf("restarting %s with %s", p.id, cmp.Or(program, "the current version"))
 	p.stop(u.t)
-	p.begin(u.t, program)
+	p.startVersion(u.t, program)
 	runCommand(u.t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+p.Ops).Expect(u.t, clitest.ExitOK)
-	u.healed = append(u.healed, time.Now())
+	u.healedAt = append(u.healedAt, time.Now())
 	if p != u.router {
-		u.lead(p)
+		u.leadEvenShards(p)
 	}
 	u.check()
 }
 
-// lead makes a node the leader of the even shards, so that both versions lead some shards and follow in others.
-func (u *upgrade) lead(node *process) {
+// leadEvenShards makes a node the leader of the even shards, so that both versions lead some shards and follow in others.
+func (u *upgradeRun) leadEvenShards(node *process) {
 	u.t.Helper()
-	for shard := 0; shard < len(clusterOf(u.t, node).Shards); shard += 2 {
+	for shard := 0; shard < len(getCluster(u.t, node).Shards); shard += 2 {
 		path := fmt.Sprintf("/v1/cluster/shards/%d/handoff?to=%s", shard, node.id)
 		await.Eventually(u.t, "POST "+path+" succeeds", clitest.Timeout, func() error {
-			a, err := apitest.Call(http.MethodPost, node.Ops, path, "", nil)
-			if err == nil && a.Status >= http.StatusMultipleChoices {
-				return fmt.Errorf("%d %s", a.Status, a.Body)
+			resp, err := apitest.Call(http.MethodPost, node.Ops, path, "", nil)
+			if err == nil && resp.Status >= http.StatusMultipleChoices {
+				return fmt.Errorf("%d %s", resp.Status, resp.Body)
 			}
 			return err
 		})
@@ -162,21 +162,21 @@ func (u *upgrade) lead(node *process) {
 //   - all processes report the same events
 //   - sales can be stopped and resumed
 //   - the replicas of each shard have the same hash
-func (u *upgrade) check() {
+func (u *upgradeRun) check() {
 	u.t.Helper()
-	u.shop.visit()
+	u.shop.orderAndReplay()
 	cursor := eventCursor(u.t, u.router)
 	u.scenarios.advance(u.format)
-	expectSameEvents(u.t, u.shop.all, cursor)
-	u.whileSalesStopped(func() { agree(u.t, u.nodes) })
+	expectSameEvents(u.t, u.shop.processes, cursor)
+	u.whileSalesStopped(func() { checkReplicasAgree(u.t, u.nodes) })
 }
 
 // whileSalesStopped holds the campaign's clients back while it calls f. If the format supports it, it also stops all
 // sales through one process, and resumes them through another.
-func (u *upgrade) whileSalesStopped(f func()) {
+func (u *upgradeRun) whileSalesStopped(f func()) {
 	u.t.Helper()
-	u.campaign.selling.Lock()
-	defer u.campaign.selling.Unlock()
+	u.campaign.requestGate.Lock()
+	defer u.campaign.requestGate.Unlock()
 	if u.format < format.Facts {
 		f()
 		return
@@ -188,7 +188,7 @@ func (u *upgrade) whileSalesStopped(f func()) {
 }
 
 // switchSales stops or resumes sales, and then expects reserve requests to return a status.
-func (u *upgrade) switchSales(action string, want int) {
+func (u *upgradeRun) switchSales(action string, want int) {
 	u.t.Helper()
 	c := u.scenarios.send(recordedCall{Admin: true, Method: http.MethodPost, Path: "/v1/cluster/" + action})
 	if c.Status != http.StatusOK {
@@ -198,9 +198,9 @@ func (u *upgrade) switchSales(action string, want int) {
 }
 
 // expectSales waits until a series of reserve requests, spread over the processes and shards, all return a status.
-func (u *upgrade) expectSales(want int) {
+func (u *upgradeRun) expectSales(want int) {
 	u.t.Helper()
-	body := []byte(`{"sku":"` + shopProbe + `","quantity":1}`)
+	body := []byte(`{"sku":"` + probeSKU + `","quantity":1}`)
 	await.Eventually(u.t, fmt.Sprintf("reserve requests return %d", want), clitest.Timeout, func() error {
 		for range 12 {
 			c := u.scenarios.send(recordedCall{Method: http.MethodPost, Path: "/v1/reservations", Body: body})
@@ -218,7 +218,7 @@ func waitForSnapshots(t *testing.T, node *process, since time.Time, shards int) 
 	t.Helper()
 	await.Eventually(t, node.id+" writes snapshots", 3*clitest.Timeout, func() error {
 		written := make(map[string]bool)
-		err := filepath.WalkDir(node.data(), func(path string, entry fs.DirEntry, err error) error {
+		err := filepath.WalkDir(node.dataDir(), func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.Name() != "state.bin" || strings.HasSuffix(filepath.Dir(path), ".tmp") {
 				return err
 			}
@@ -240,15 +240,15 @@ func finishUpgrade(t *testing.T, nodes ...*process) {
 	t.Helper()
 	runCommand(t, "cluster", "upgrade", "--ops-url", "http://"+nodes[0].Ops).Expect(t, clitest.ExitOK)
 	for _, p := range nodes {
-		uses(t, p, format.Newest)
+		waitForFormat(t, p, format.Newest)
 	}
 }
 
-// uses waits until a node writes a format.
-func uses(t *testing.T, p *process, f format.Version) {
+// waitForFormat waits until a node writes a format.
+func waitForFormat(t *testing.T, p *process, f format.Version) {
 	t.Helper()
 	await.Eventually(t, fmt.Sprintf("%s writes format %d", p.id, f), clitest.Timeout, func() error {
-		if now := clusterOf(t, p).Format; now != int(f) {
+		if now := getCluster(t, p).Format; now != int(f) {
 			return fmt.Errorf("it writes format %d", now)
 		}
 		return nil
@@ -264,99 +264,99 @@ func (p *process) stop(t *testing.T) {
 	}
 }
 
-// begin starts a process in another version; "": this one.
-func (p *process) begin(t *testing.T, program string) {
+// startVersion starts a process in another version; "": this one.
+func (p *process) startVersion(t *testing.T, program string) {
 	t.Helper()
 	p.program = program
 	p.start(t)
-	p.ready(t)
+	p.waitUntilReady(t)
 }
 
-func clusterOf(t *testing.T, p *process) (c api.Cluster) {
+func getCluster(t *testing.T, p *process) (c api.Cluster) {
 	t.Helper()
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, p.Ops, "/v1/cluster", "", nil).Decode(t, &c)
 	return c
 }
 
-// shop buys, and remembers what it was told.
-type shop struct {
-	t     *testing.T
-	all   []*process
-	asked []question
-	sold  []string // ids of reservations
+// replayShop buys, and remembers what it was told.
+type replayShop struct {
+	t         *testing.T
+	processes []*process
+	requests  []keyedRequest
+	soldIDs   []string // ids of reservations
 
 	finalized bool // whether the cluster uses the newest format
 }
 
-// question is a request with a key, and the first answer.
-type question struct {
-	path, key string
-	body      any
-	first     map[string]any
+// keyedRequest is a request with a key, and the first answer.
+type keyedRequest struct {
+	path, key     string
+	body          any
+	firstResponse map[string]any
 }
 
 const (
-	shopTee = "upgrade-tee" // each buyer may have one
-	shopMug = "upgrade-mug"
+	limitedSKU   = "upgrade-tee" // each buyer may have one
+	unlimitedSKU = "upgrade-mug"
 
-	shopProbe = "upgrade-probe" // shows whether sales are stopped
+	probeSKU = "upgrade-probe" // shows whether sales are stopped
 )
 
-func (s *shop) open() {
+func (s *replayShop) createSKUs() {
 	s.t.Helper()
-	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.all[0].Ops, "/v1/skus/"+shopTee, "", map[string]any{"on_hand": 1000, "max_per_buyer": 1})
-	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.all[0].Ops, "/v1/skus/"+shopMug, "", map[string]any{"on_hand": 1000})
-	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.all[0].Ops, "/v1/skus/"+shopProbe, "", map[string]any{"on_hand": 1_000_000})
+	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+limitedSKU, "", map[string]any{"on_hand": 1000, "max_per_buyer": 1})
+	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+unlimitedSKU, "", map[string]any{"on_hand": 1000})
+	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+probeSKU, "", map[string]any{"on_hand": 1_000_000})
 }
 
-// visit has a new buyer buy a cart and return a part. Then it repeats all that was ever asked.
-func (s *shop) visit() {
+// orderAndReplay has a new buyer buy a cart and return a part. Then it repeats all that was ever asked.
+func (s *replayShop) orderAndReplay() {
 	s.t.Helper()
-	n := len(s.sold)
-	cart := api.ReserveRequest{Lines: []api.Line{{SKU: shopTee, Quantity: 1}, {SKU: shopMug, Quantity: 3}}, BuyerID: fmt.Sprintf("buyer-%d", n)}
-	held := s.ask("/v1/reservations", fmt.Sprintf("cart-%d", n), cart)
+	n := len(s.soldIDs)
+	cart := api.ReserveRequest{Lines: []api.Line{{SKU: limitedSKU, Quantity: 1}, {SKU: unlimitedSKU, Quantity: 3}}, BuyerID: fmt.Sprintf("buyer-%d", n)}
+	held := s.sendFirstAttempt("/v1/reservations", fmt.Sprintf("cart-%d", n), cart)
 	id, _ := held["id"].(string)
-	s.sold = append(s.sold, id)
-	s.insist(s.all[0], http.StatusOK, "/v1/reservations/"+id+"/confirm", "", nil)
-	s.ask("/v1/reservations/"+id+"/return", fmt.Sprintf("return-%d", n), api.ReturnRequest{Lines: []api.Line{{SKU: shopMug, Quantity: 1}}})
-	for i, p := range s.all {
-		for _, q := range s.asked {
-			s.same(q, s.insist(p, 0, q.path, q.key, q.body))
+	s.soldIDs = append(s.soldIDs, id)
+	s.sendWithRetries(s.processes[0], http.StatusOK, "/v1/reservations/"+id+"/confirm", "", nil)
+	s.sendFirstAttempt("/v1/reservations/"+id+"/return", fmt.Sprintf("return-%d", n), api.ReturnRequest{Lines: []api.Line{{SKU: unlimitedSKU, Quantity: 1}}})
+	for i, p := range s.processes {
+		for _, q := range s.requests {
+			s.expectSameResponse(q, s.sendWithRetries(p, 0, q.path, q.key, q.body))
 		}
-		more := api.ReserveRequest{SKU: shopTee, Quantity: 1, BuyerID: fmt.Sprintf("buyer-%d", (n+i)%len(s.sold))}
-		if a := s.insist(p, http.StatusConflict, "/v1/reservations", "", more); !bytes.Contains(a.Body, []byte("buyer-limit-exceeded")) {
-			s.t.Errorf("%s lets a buyer have more: %s", p.id, a.Body)
+		more := api.ReserveRequest{SKU: limitedSKU, Quantity: 1, BuyerID: fmt.Sprintf("buyer-%d", (n+i)%len(s.soldIDs))}
+		if resp := s.sendWithRetries(p, http.StatusConflict, "/v1/reservations", "", more); !bytes.Contains(resp.Body, []byte("buyer-limit-exceeded")) {
+			s.t.Errorf("%s lets a buyer have more: %s", p.id, resp.Body)
 		}
 	}
 }
 
-// ask sends a request for the first time.
-func (s *shop) ask(path, key string, body any) map[string]any {
+// sendFirstAttempt sends a request for the first time.
+func (s *replayShop) sendFirstAttempt(path, key string, body any) map[string]any {
 	s.t.Helper()
-	q := question{path: path, key: key, body: body}
-	s.insist(s.all[len(s.asked)%len(s.all)], 0, path, key, body).Decode(s.t, &q.first)
-	s.asked = append(s.asked, q)
-	return q.first
+	q := keyedRequest{path: path, key: key, body: body}
+	s.sendWithRetries(s.processes[len(s.requests)%len(s.processes)], 0, path, key, body).Decode(s.t, &q.firstResponse)
+	s.requests = append(s.requests, q)
+	return q.firstResponse
 }
 
-// insist sends a request to a process until it has a final answer.
-func (s *shop) insist(p *process, want int, path, key string, body any) apitest.Response {
+// sendWithRetries sends a request to a process until it has a final answer.
+func (s *replayShop) sendWithRetries(p *process, want int, path, key string, body any) apitest.Response {
 	s.t.Helper()
-	a, err := insist([]*process{p}, 0, clitest.Timeout, func(p *process) (apitest.Response, error) {
+	resp, err := sendWithRetries([]*process{p}, 0, clitest.Timeout, func(p *process) (apitest.Response, error) {
 		return apitest.Call(http.MethodPost, p.HTTP, path, key, body)
 	})
-	if err != nil || want != 0 && a.Status != want || want == 0 && a.Status >= http.StatusBadRequest {
-		s.t.Fatalf("%s %s, key %s: %v, %d %s", p.id, path, key, err, a.Status, a.Body)
+	if err != nil || want != 0 && resp.Status != want || want == 0 && resp.Status >= http.StatusBadRequest {
+		s.t.Fatalf("%s %s, key %s: %v, %d %s", p.id, path, key, err, resp.Status, resp.Body)
 	}
-	return a
+	return resp
 }
 
-// same compares an answer with the first one.
-func (s *shop) same(q question, a apitest.Response) {
+// expectSameResponse compares an answer with the first one.
+func (s *replayShop) expectSameResponse(q keyedRequest, resp apitest.Response) {
 	s.t.Helper()
 	var now map[string]any
-	a.Decode(s.t, &now)
-	want := maps.Clone(q.first)
+	resp.Decode(s.t, &now)
+	want := maps.Clone(q.firstResponse)
 	if now["status_now"] == string(api.StatusConfirmed) && s.finalized {
 		// Since format 6, the replay of a reserve request shows what remains of the sale.
 		delete(want, "lines")
@@ -369,10 +369,10 @@ func (s *shop) same(q question, a apitest.Response) {
 	}
 }
 
-// read has a version bring the events to a file.
-func (s *shop) read(program string) *exec.Cmd {
+// startEventExport has a version bring the events to a file.
+func (s *replayShop) startEventExport(program string) *exec.Cmd {
 	s.t.Helper()
-	cmd := exec.Command(program, "events", "--after", "0", "--to", s.eventsFile(), "--target", s.all[0].HTTP, "--target", s.all[1].HTTP)
+	cmd := exec.Command(program, "events", "--after", "0", "--to", s.eventsFile(), "--target", s.processes[0].HTTP, "--target", s.processes[1].HTTP)
 	cmd.Stderr = s.t.Output()
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
@@ -388,21 +388,21 @@ func (s *shop) read(program string) *exec.Cmd {
 	return cmd
 }
 
-func (s *shop) eventsFile() string { return filepath.Join(s.all[0].dir, "events.jsonl") }
+func (s *replayShop) eventsFile() string { return filepath.Join(s.processes[0].dir, "events.jsonl") }
 
-// close has this version go on with the events of the released one: no change comes twice, and by the last ones all
+// finishEventExport has this version go on with the events of the released one: no change comes twice, and by the last ones all
 // reservations are as the cluster says.
-func (s *shop) close(reader *exec.Cmd) {
+func (s *replayShop) finishEventExport(reader *exec.Cmd) {
 	s.t.Helper()
 	_, _ = reader.Process.Kill(), reader.Wait()
-	s.visit()
-	s.read(currentBinary(s.t))
+	s.orderAndReplay()
+	s.startEventExport(currentBinary(s.t))
 	want := make(map[string]string)
-	for _, id := range s.sold {
+	for _, id := range s.soldIDs {
 		var r api.Reservation
-		apitest.MustCall(s.t, http.StatusOK, http.MethodGet, s.all[0].HTTP, "/v1/reservations/"+id, "", nil).Decode(s.t, &r)
+		apitest.MustCall(s.t, http.StatusOK, http.MethodGet, s.processes[0].HTTP, "/v1/reservations/"+id, "", nil).Decode(s.t, &r)
 		r.Returned = nil // the released version does not write it down
-		want[id] = row(&r)
+		want[id] = reservationJSON(&r)
 	}
 	await.Eventually(s.t, "all events were read", clitest.Timeout, func() error {
 		got, seen := make(map[string]string), make(map[string]bool)
@@ -417,7 +417,7 @@ func (s *shop) close(reader *exec.Cmd) {
 			seen[e.ID] = true
 			if r := e.Data.Reservation; r != nil && want[r.ID] != "" {
 				r.Returned = nil
-				got[r.ID] = row(r)
+				got[r.ID] = reservationJSON(r)
 			}
 		}
 		if !maps.Equal(got, want) {
@@ -425,7 +425,7 @@ func (s *shop) close(reader *exec.Cmd) {
 		}
 		return nil
 	})
-	for _, sku := range []string{shopTee, shopMug} {
-		audit(s.t, s.all[0].addresses, sku)
+	for _, sku := range []string{limitedSKU, unlimitedSKU} {
+		reconcileStock(s.t, s.processes[0].addresses, sku)
 	}
 }
