@@ -127,8 +127,8 @@ sim: ## Run the simulators: SEEDS protocol runs (default 10000), MOMENTS power f
 	  POWERLOSS_MOMENTS=$(MOMENTS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestPowerLoss$$' -v ./shard && \
 	  CLUSTERSIM_SEEDS=$(CLUSTERS) CLUSTERSIM_FAULTS=60 CLUSTERSIM_BULK_SKUS=$(BULK_SKUS) $(TEST) -timeout $(TIMEOUT) -count 1 -v ./tests/clustersim
 
-# TestMachineFaults runs in its own network and mount namespaces, so its networks and disks disappear when it ends. It cannot
-# download modules there, so the build target runs first.
+# TestMachineFaults runs in its own network and mount namespaces, so its networks and disks disappear when it ends. It
+# cannot download modules there, so the build target runs first.
 chaos: deps build ## Inject faults under load for MINUTES (default 10) and check responses and alerts; 60 minutes cover each fault several times (requires root)
 	$(call install,ip:iproute2 iptables:iptables)
 	@CHAOS_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -exec 'unshare --net --mount' -run '^TestMachineFaults$$' -v ./tests/e2e

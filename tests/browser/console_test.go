@@ -1,5 +1,5 @@
-// Package browser looks at the console as people do: with a browser, while a demo sells. It is a
-// module of its own, so that the product does not depend on the browser's driver.
+// Package browser tests the web console in Chromium, against a running "stockade dev" cluster. It is a separate
+// module, so that the product does not depend on the browser driver.
 package browser
 
 import (
@@ -26,23 +26,24 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-var update = flag.Bool("update", false, "write the pictures of the README")
+var update = flag.Bool("write the screenshots for the README", false, "write the pictures of the README")
 
 const (
-	waitTimeout = 30 * time.Second // for anything that is waited for
-	demoSKU     = "aurora-sneaker" // the first that the demo sells
+	waitTimeout = 30 * time.Second // limits each browser action and each wait
+	demoSKU     = "aurora-sneaker" // the first SKU that the demo sells
 )
 
-// expectedNetworkErrors are answers that the page tells in its own words: a file that can't be read, a token that is needed, an outage.
+// expectedNetworkErrors matches the failed requests that the console explains to the user, such as an invalid file,
+// a missing token or an outage.
 var expectedNetworkErrors = regexp.MustCompile(`status of (400|401|403|404|412|503) `)
 
-// viewModes are how the pages are looked at.
+// viewModes are the color schemes and window sizes in which each page is checked.
 var viewModes = []struct {
 	name, scheme  string
 	width, height int64
 }{{"light", "light", 1440, 900}, {"dark", "dark", 1440, 900}, {"contrast", "contrast", 1440, 900}, {"phone", "light", 375, 700}}
 
-// consolePages are the pages, with a condition that is true once there is something on them.
+// consolePages lists the pages, each with a JavaScript condition that is true once the page has loaded its content.
 var consolePages = []struct{ name, path, ready string }{
 	{"sale", "/#/", `document.querySelector('.hero .number')?.textContent && document.querySelectorAll('.figure canvas').length === 3`},
 	{"sku", "/#/sku/" + demoSKU, `document.querySelectorAll('.bucket').length === 4 && document.querySelector('.hero .number').textContent`},
@@ -59,8 +60,8 @@ var consolePages = []struct{ name, path, ready string }{
 	{"wall", "/#/wall/" + demoSKU + "/demo", `document.querySelectorAll('.tiles .number:not(:empty)').length === 2`},
 }
 
-// TestConsole looks at each page in each view while a demo sells, and uses what can be used. Pictures
-// are in the directory CONSOLE_PICTURES, if that is set.
+// TestConsole opens each page in each view mode during a demo sale, and then exercises the controls. If
+// CONSOLE_PICTURES names a directory, screenshots are saved there.
 func TestConsole(t *testing.T) {
 	b := openBrowser(t, startDevCluster(t, "--demo"))
 	for _, v := range viewModes {
@@ -78,13 +79,27 @@ func TestConsole(t *testing.T) {
 	for _, use := range []struct {
 		name string
 		do   func()
-	}{{"numbers", b.checkSKUPage}, {"after", b.checkSaleReview}, {"find", b.checkOrderLookup}, {"pre-orders", b.checkPreorders}, {"keyboard", b.checkKeyboardAccess}, {"files", b.checkStockFiles}, {"imports", b.checkImportMapping}, {"handoff", b.checkLeadershipTransfer}, {"changes", b.checkSKUAndNodeChanges}, {"reference", b.checkReferenceLinks}, {"kill", b.checkNodeFailures}, {"token", b.checkTokenSignIn}, {"public manual", b.checkPublicManual}} {
+	}{
+		{"numbers", b.checkSKUPage},
+		{"after", b.checkSaleReview},
+		{"find", b.checkOrderLookup},
+		{"pre-orders", b.checkPreorders},
+		{"keyboard", b.checkKeyboardAccess},
+		{"files", b.checkStockFiles},
+		{"imports", b.checkImportMapping},
+		{"handoff", b.checkLeadershipTransfer},
+		{"changes", b.checkSKUAndNodeChanges},
+		{"reference", b.checkReferenceLinks},
+		{"kill", b.checkNodeFailures},
+		{"token", b.checkTokenSignIn},
+		{"public manual", b.checkPublicManual},
+	} {
 		t.Run(use.name, func(t *testing.T) { b.t = t; use.do() })
 	}
 	b.t = t
 }
 
-// TestIdleCluster looks at a cluster that sells nothing.
+// TestIdleCluster checks the start page of a cluster without sales.
 func TestIdleCluster(t *testing.T) {
 	b := openBrowser(t, startDevCluster(t))
 	b.setViewMode("light", 1280, 900)
@@ -93,7 +108,7 @@ func TestIdleCluster(t *testing.T) {
 	b.checkAccessibility("quiet")
 }
 
-// numbers: what the page says of a SKU is what the API says.
+// checkSKUPage checks that the SKU page shows the same stock levels as the API, and can release a reservation.
 func (b *browser) checkSKUPage() {
 	for i, quantity := range []int{3, 4} {
 		body := fmt.Sprintf(`{"sku":"demo","quantity":%d,"buyer_id":"ann"}`, quantity)
@@ -107,15 +122,16 @@ func (b *browser) checkSKUPage() {
 	b.callAPI("GET", b.adminURL+"/v1/skus/demo?consistency=strong", "", &sku)
 	b.visit("/#/sku/demo", fmt.Sprintf(`[...document.querySelectorAll('.legend.big b')].slice(0, 3).map((e) => e.textContent).join() === '%d,%d,%d'`, sku.Committed, sku.Reserved, sku.Available))
 	if sku.Committed != 3 || sku.Reserved != 4 {
-		b.t.Errorf("the API says %+v", sku)
+		b.t.Errorf("the API reports %+v, want 3 committed and 4 reserved units", sku)
 	}
-	// What ann holds is found, and freed with a reason.
+	// Find the reservation of the buyer ann, and release it with a reason.
 	b.do(chromedp.SendKeys(chromedp.CSS(`input[name=buyer]`), "ann\r"), chromedp.Click(chromedp.CSS(`tbody button`)),
 		chromedp.SendKeys(chromedp.CSS(`dialog input[name=reason]`), "a test\r"))
 	b.waitFor(`document.querySelectorAll('.legend.big b')[1].textContent === '0'`)
 }
 
-// after: what the page says of a sale is what the API says, and who paused it is in it.
+// checkSaleReview checks that the review of a sale shows the same figures as the API, and lists the pause and the
+// resumption.
 func (b *browser) checkSaleReview() {
 	b.callAPI("POST", b.adminURL+"/v1/skus/demo/pause", "", nil)
 	b.callAPI("POST", b.adminURL+"/v1/skus/demo/resume", "", nil)
@@ -127,7 +143,7 @@ func (b *browser) checkSaleReview() {
 	}
 	b.callAPI("GET", b.adminURL+"/v1/skus/demo/history?step=3600", "", &sale)
 	if len(sale.Data) == 0 || sale.Data[0].Held != 7 || sale.Data[0].Sold != 3 || sale.Data[0].Answers["ok"] != 2 {
-		b.t.Fatalf("the API says %+v", sale)
+		b.t.Fatalf("the sales history is %+v, want 7 reserved units, 3 sold units and 2 successful requests", sale)
 	}
 	b.visit("/#/after/demo", fmt.Sprintf(`document.querySelector('.facts dd')?.textContent === '%d' && document.querySelector('.funnel b').textContent === '2'`, sale.Data[0].Sold))
 	// The default period ends with the minute of the last request, which can be before the pause.
@@ -136,7 +152,7 @@ func (b *browser) checkSaleReview() {
 	b.waitFor(`[...document.querySelectorAll('.after p')].some((e) => e.textContent.startsWith('Every unit is accounted for'))`)
 }
 
-// preorders: an order that was sold ahead waits until its unit is delivered, and then can go out.
+// checkPreorders checks that a pre-order is listed as awaiting stock, and as ready to ship after a restock.
 func (b *browser) checkPreorders() {
 	b.callAPI("PUT", b.adminURL+"/v1/skus/game", `{"on_hand":0,"backorder_limit":3}`, nil)
 	var order struct{ ID string }
@@ -154,7 +170,8 @@ func (b *browser) checkPreorders() {
 	b.checkAccessibility("pre-orders")
 }
 
-// keyboard: everything can be reached and used without a mouse.
+// checkKeyboardAccess checks that the navigation and the pause button work without a mouse, and that the focus is
+// visible.
 func (b *browser) checkKeyboardAccess() {
 	b.visit("/#/sku/demo", `document.querySelector('.policy dd')`)
 	eval[any](b, `document.activeElement.blur()`)
@@ -164,7 +181,7 @@ func (b *browser) checkKeyboardAccess() {
 		name := eval[string](b, `(document.activeElement.textContent || document.activeElement.name || '').trim()`)
 		reached[name] = true
 		if outline := eval[string](b, `getComputedStyle(document.activeElement).outlineStyle`); name != "" && outline == "none" && !eval[bool](b, `document.activeElement === document.body`) {
-			b.t.Errorf("nothing shows that %q has the focus", name)
+			b.t.Errorf("%q has the focus but no outline, want a visible focus", name)
 		}
 		if name == "Pause demo" {
 			break
@@ -177,30 +194,32 @@ func (b *browser) checkKeyboardAccess() {
 	}
 	b.do(chromedp.KeyEvent("\r"))
 	b.waitFor(`document.querySelector('.how').textContent.startsWith('Paused')`)
-	b.waitFor(`document.activeElement.textContent === 'Resume demo' && document.activeElement.ariaDisabled !== 'true'`) // it still has the focus
+	// The button keeps the focus.
+	b.waitFor(`document.activeElement.textContent === 'Resume demo' && document.activeElement.ariaDisabled !== 'true'`)
 	b.do(chromedp.KeyEvent("\r"))
 	b.waitFor(`document.querySelector('.how').textContent === 'On sale'`)
 }
 
-// checkLeadershipTransfer has a node lead a shard.
+// checkLeadershipTransfer transfers the leadership of a shard on the cluster page.
 func (b *browser) checkLeadershipTransfer() {
 	b.visit("/#/cluster", consolePages[3].ready)
 	label := eval[string](b, `(() => { const e = document.querySelector('.follows'); const label = e.ariaLabel; e.click(); return label })()`)
 	b.clickButton("Transfer leadership")
 	var node, shard string
 	if _, err := fmt.Sscanf(label, "Make %s the leader of shard %s", &node, &shard); err != nil {
-		b.t.Fatalf("%q: %v", label, err)
+		b.t.Fatalf("the button has the label %q, want it to name a node and a shard: %v", label, err)
 	}
 	b.waitFor(fmt.Sprintf(`document.querySelector('[aria-label="%s leads shard %s"]')`, node, shard))
 }
 
-// checkSKUAndNodeChanges makes a SKU, restocks it and changes its rules, and looks at one that consists of it; then a node is drained and taken back.
+// checkSKUAndNodeChanges creates a SKU, restocks it, edits its policy, and views a bundle that contains it. It then
+// drains and undrains a node.
 func (b *browser) checkSKUAndNodeChanges() {
 	b.visit("/#/skus", consolePages[2].ready)
 	b.clickButton("Create SKU")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=sku]`), "hat"), chromedp.SendKeys(chromedp.CSS(`dialog input[name=on_hand]`), "5\r"))
 	b.waitFor(`document.querySelector('.hero .number')?.textContent === '5'`)
-	// The answer is lost: the page sends the request again, and the units come in once.
+	// Lose the first response. The page must retry, and the restock must take effect once.
 	eval[any](b, `(() => { const send = fetch; window.fetch = async (path, how) => {
 		const answer = await send(path, how);
 		if (path !== 'v1/bulk') return answer;
@@ -212,9 +231,9 @@ func (b *browser) checkSKUAndNodeChanges() {
 	b.clickButton("Restock")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "7\r"))
 	b.waitFor(`document.querySelector('.hero .number').textContent === '12'`)
-	b.waitFor(`window.lostResponse && !document.querySelector('dialog[open]')`) // the page has its answer too
+	b.waitFor(`window.lostResponse && !document.querySelector('dialog[open]')`) // The retry has completed.
 	b.clickButton("Restock")
-	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "-2\r")) // they broke
+	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "-2\r")) // A negative quantity removes units.
 	b.waitFor(`document.querySelector('.hero .number').textContent === '10'`)
 	b.clickButton("Edit policy")
 	b.screenshotViewport("light-policy")
@@ -232,14 +251,15 @@ func (b *browser) checkSKUAndNodeChanges() {
 	b.waitFor(`![...document.querySelectorAll('.matrix button')].some((e) => e.textContent === 'Undrain')`)
 }
 
-// clickButton clicks the first button with a text.
+// clickButton clicks the first button that has the given text and is not hidden.
 func (b *browser) clickButton(text string) {
 	b.t.Helper()
 	b.do(chromedp.Click(chromedp.Search(`//button[text()="` + text + `" and not(@hidden)]`)))
 }
 
-// checkNodeFailures ends a node while the demo sells: the page says so, sales go on, and no unit is lost. Then the node
-// comes back, after another was killed too, so that nothing could be sold: the page does not take that for calm.
+// checkNodeFailures kills a node during the demo sale. The page must report the failure, sales must continue, and
+// no unit may be lost. It then kills a second node, and the page must show an outage rather than an idle cluster.
+// Finally, it restarts both nodes.
 func (b *browser) checkNodeFailures() {
 	b.visit("/#/", consolePages[0].ready)
 	b.waitFor(`Number(document.querySelector('.value').textContent) > 50`)
@@ -258,7 +278,7 @@ func (b *browser) checkNodeFailures() {
 	b.waitFor(`document.querySelector('#health').className === 'health ' && document.querySelector('.how').textContent.match(/^(Sells|Sold) out/)`)
 }
 
-// token: as soon as the cluster has a token, the page asks for one.
+// checkTokenSignIn checks that the console asks for a token as soon as the cluster has one.
 func (b *browser) checkTokenSignIn() {
 	secret, err := exec.Command(b.program, "token", "create", "boss", "--role", "admin", "--ops-url", b.adminURL).Output()
 	if err != nil {
@@ -270,7 +290,7 @@ func (b *browser) checkTokenSignIn() {
 	b.waitFor(`document.querySelector('#token').open && document.querySelector('#token-refused').textContent.startsWith('The token was not accepted')`)
 	b.do(chromedp.SendKeys(chromedp.CSS(`#token input`), strings.TrimSpace(string(secret))+"\r"))
 	b.waitFor(consolePages[2].ready)
-	// A link for the wall has a token of its own, which only reads: who wants more is asked for another one.
+	// A wallboard link has its own read-only token. An action that needs a higher role asks for another token.
 	b.visit("/#/wall/demo", `document.querySelector('.tiles .number')?.textContent`)
 	b.clickButton("Create read-only link")
 	b.waitFor(`document.querySelector('main input')?.value.includes('token=')`)
@@ -279,7 +299,7 @@ func (b *browser) checkTokenSignIn() {
 	b.visit("/#/sku/demo", `document.querySelector('.hero .number')?.textContent`)
 	b.waitForText(" (read)")
 	if hint := eval[string](b, `getComputedStyle(document.querySelector('.hero button'), '::after').content`); !strings.Contains(hint, "requires admin") {
-		b.t.Errorf("Pause says %s before the click", hint)
+		b.t.Errorf("the Pause button has the hint %s, want it to say that it requires admin", hint)
 	}
 	b.screenshotViewport("light-reads")
 	b.clickButton("Pause demo")
@@ -323,7 +343,8 @@ func (b *browser) checkPublicManual() {
 	b.waitFor(`document.querySelector('dialog#token').open`)
 }
 
-// TestWriteReadmeScreenshots makes those of the README: a sale in which a node was killed and came back.
+// TestWriteReadmeScreenshots captures the screenshots for the README. They show a sale during which a node was
+// killed and restarted.
 func TestWriteReadmeScreenshots(t *testing.T) {
 	if !*update {
 		t.Skip("only with -update")
@@ -333,7 +354,8 @@ func TestWriteReadmeScreenshots(t *testing.T) {
 	b.visit("/#/", consolePages[0].ready)
 	b.waitFor(`Number(document.querySelector('.hero .number').textContent.replace(',', '')) < 8000`)
 	b.waitFor(`document.querySelector('.how').textContent.startsWith('Sold out')`)
-	b.waitFor(`document.querySelector('.hero h1').textContent === 'midnight-vinyl'`) // the browser's start has disturbed the first sale
+	// The start of the browser disturbed the first sale.
+	b.waitFor(`document.querySelector('.hero h1').textContent === 'midnight-vinyl'`)
 	for _, step := range []struct{ left, do string }{{"18000", "kill"}, {"14000", "start"}, {"5000", ""}} {
 		b.waitFor(`Number(document.querySelector('.hero .number').textContent.replace(',', '')) < ` + step.left)
 		if step.do != "" {
@@ -347,10 +369,11 @@ func TestWriteReadmeScreenshots(t *testing.T) {
 	}
 }
 
-// devCluster is a running demo.
+// devCluster is a running "stockade dev" process, with the path of its binary and the URLs of its ports.
 type devCluster struct{ program, adminURL, dataURL string }
 
-// startDevCluster builds the program and runs a cluster until the test ends. With --demo it sells.
+// startDevCluster builds the binary, and runs "stockade dev" until the test ends. With the flag --demo, simulated
+// buyers create traffic.
 func startDevCluster(t *testing.T, flags ...string) devCluster {
 	t.Helper()
 	dir := t.TempDir()
@@ -358,10 +381,11 @@ func startDevCluster(t *testing.T, flags ...string) devCluster {
 	build := exec.Command("go", "build", "-o", program, "./cmd/stockade")
 	build.Dir = filepath.Join("..", "..")
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("building the binary failed: %v\n%s", err, out)
 	}
 	var log bytes.Buffer
-	cmd := exec.Command(program, append([]string{"dev", "--shards", "4", "--in-use", "4", "--http", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--addr-file", addresses}, flags...)...)
+	cmd := exec.Command(program, append([]string{"dev", "--shards", "4", "--in-use", "4",
+		"--http", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--addr-file", addresses}, flags...)...)
 	cmd.Stdout, cmd.Stderr = &log, &log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -372,7 +396,7 @@ func startDevCluster(t *testing.T, flags ...string) devCluster {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		<-ended
 		if t.Failed() {
-			t.Logf("the demo's log:\n%s", log.String())
+			t.Logf("log of the cluster:\n%s", log.String())
 		}
 	})
 	var addrs struct{ HTTP, Ops string }
@@ -383,14 +407,14 @@ func startDevCluster(t *testing.T, flags ...string) devCluster {
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-ended:
-			t.Fatal("the demo has ended")
+			t.Fatal("stockade dev exited before it was ready")
 		case <-deadline:
-			t.Fatal("the demo does not start")
+			t.Fatal("timed out waiting for stockade dev to become ready")
 		}
 	}
 }
 
-// browser is one tab.
+// browser is one browser tab, with the cluster whose console it shows.
 type browser struct {
 	devCluster
 	t         *testing.T
@@ -398,7 +422,8 @@ type browser struct {
 	axeSource string
 }
 
-// openBrowser starts a browser. What a page writes to its console fails the test.
+// openBrowser starts Chromium. Any message in the JavaScript console fails the test, except for
+// expectedNetworkErrors.
 func openBrowser(t *testing.T, d devCluster) *browser {
 	t.Helper()
 	path, err := exec.LookPath("chromium")
@@ -423,20 +448,21 @@ func openBrowser(t *testing.T, d devCluster) *browser {
 			if m.Source == "network" && expectedNetworkErrors.MatchString(m.Text) {
 				continue
 			}
-			t.Errorf("the page's console: %s: %s %s", m.Type, m.Text, m.URL)
+			t.Errorf("unexpected message in the JavaScript console: %s: %s %s", m.Type, m.Text, m.URL)
 		}
 	})
 	t.Cleanup(func() { closeTab(); reading.Wait() })
 	return b
 }
 
-// setLocale sets the language and the zone of the browser.
+// setLocale sets the locale and the time zone of the browser.
 func (b *browser) setLocale(locale, zone string) {
 	b.t.Helper()
-	_, _ = chromedp.Call(b.ctx, emulation.SetLocaleOverride, emulation.SetLocaleOverrideParams{}) // or the next one is refused
+	// An existing override must be cleared first.
+	_, _ = chromedp.Call(b.ctx, emulation.SetLocaleOverride, emulation.SetLocaleOverrideParams{})
 	_, err := chromedp.Call(b.ctx, emulation.SetLocaleOverride, emulation.SetLocaleOverrideParams{Locale: locale})
 	if _, failed := chromedp.Call(b.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: zone}); err != nil || failed != nil {
-		b.t.Fatal(err, failed)
+		b.t.Fatalf("setting the locale returned %v, and setting the time zone returned %v, want no errors", err, failed)
 	}
 }
 
@@ -457,6 +483,7 @@ func readGzipFile(t *testing.T, file string) string {
 	return string(text)
 }
 
+// do runs browser actions, and fails the test with a screenshot if one of them fails.
 func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, waitTimeout)
@@ -467,26 +494,26 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// eval gives the value of an expression, which may be a promise.
+// eval returns the value of a JavaScript expression. If the value is a promise, eval awaits it.
 func eval[T any](b *browser, expression string) T {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, waitTimeout)
 	defer cancel()
 	v, err := chromedp.Run(ctx, chromedp.Evaluate[T](expression, func(p *runtime.EvaluateParams) { p.AwaitPromise = new(true) }))
 	if err != nil {
-		b.t.Fatalf("%v: %s", err, expression)
+		b.t.Fatalf("evaluation failed with %v: %s", err, expression)
 	}
 	return v
 }
 
-// waitFor waits until an expression is true.
+// waitFor waits until a JavaScript expression is truthy.
 func (b *browser) waitFor(expression string) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, 2*waitTimeout)
 	defer cancel()
 	if _, err := chromedp.Run(ctx, chromedp.Poll[bool](`!!(`+expression+`)`, chromedp.WithPollingInterval(50*time.Millisecond), chromedp.WithPollingTimeout(2*waitTimeout))); err != nil {
 		b.screenshotPage("failed")
-		b.t.Fatalf("%v: %s", err, expression)
+		b.t.Fatalf("waiting failed with %v, want this to become true: %s", err, expression)
 	}
 }
 
@@ -494,7 +521,7 @@ func (b *browser) setViewMode(scheme string, width, height int64) {
 	b.t.Helper()
 	b.do(chromedp.EmulateViewport(width, height))
 	features := []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}
-	if scheme == "contrast" { // Windows' colors of that name
+	if scheme == "contrast" { // This emulates the high-contrast mode of Windows.
 		features = []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}, {Name: "forced-colors", Value: "active"}}
 	}
 	if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: features}); err != nil {
@@ -502,22 +529,24 @@ func (b *browser) setViewMode(scheme string, width, height int64) {
 	}
 }
 
+// visit loads a page from scratch, and waits until the JavaScript condition ready is true.
 func (b *browser) visit(path, ready string) {
 	b.t.Helper()
 	b.do(chromedp.Navigate("about:blank"), chromedp.Navigate(b.adminURL+path))
 	b.waitFor(ready)
 }
 
-// checkAccessibility has axe-core examine the page.
+// checkAccessibility runs axe-core on the current page, and fails the test for any violation.
 func (b *browser) checkAccessibility(name string) {
 	b.t.Helper()
 	eval[any](b, b.axeSource+";0")
 	found := eval[[]string](b, `axe.run().then((r) => r.violations.map((v) => v.id + ': ' + v.nodes.map((n) => n.html + ' ' + n.failureSummary).join('\n')))`)
 	if len(found) > 0 {
-		b.t.Errorf("axe-core about %s:\n%s", name, strings.Join(found, "\n"))
+		b.t.Errorf("axe-core found accessibility violations on %s:\n%s", name, strings.Join(found, "\n"))
 	}
 }
 
+// screenshotPage saves a screenshot of the whole page, if CONSOLE_PICTURES is set.
 func (b *browser) screenshotPage(name string) {
 	if dir := os.Getenv("CONSOLE_PICTURES"); dir != "" {
 		b.saveScreenshot(filepath.Join(dir, name+".png"), chromedp.FullScreenshot(100))
@@ -535,7 +564,8 @@ func (b *browser) saveScreenshot(file string, take chromedp.Action[[]byte]) {
 	}
 }
 
-// callAPI sends a request to the cluster.
+// callAPI sends a request to the cluster, and fails the test unless it succeeds. It decodes the response if into is
+// not nil.
 func (b *browser) callAPI(method, url, body string, into any) {
 	t := b.t
 	t.Helper()
@@ -552,7 +582,7 @@ func (b *browser) callAPI(method, url, body string, into any) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode/100 != 2 {
-		t.Fatalf("%s %s: %s", method, url, resp.Status)
+		t.Fatalf("%s %s returned %s, want success", method, url, resp.Status)
 	}
 	if into != nil {
 		if err := json.NewDecoder(resp.Body).Decode(into); err != nil {

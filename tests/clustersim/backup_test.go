@@ -14,18 +14,18 @@ import (
 	"stockade/shard/backup"
 )
 
-// savedBackup is a backup, and the reservations that were answered before it began.
+// savedBackup is a backup, with the IDs of the reservations that were acknowledged before the backup began.
 type savedBackup struct {
 	backup         []byte
 	reservationIDs []string
 }
 
-// TestBackupAndRestoreUnderFaults backs up a cluster while it sells and moves units, while reservations expire and while
-// leaders die. Each backup comes back in a new cluster of another size, also when a node dies
-// meanwhile: all units are accounted for, and each reservation is there that was answered before.
+// TestBackupAndRestoreUnderFaults backs up a cluster while it sells and transfers units, reservations expire and
+// leaders are killed. It restores each backup into a new cluster, of a different size each time, and kills a node
+// during the restore if a quorum remains. All units must be accounted for, and every reservation that was
+// acknowledged before the backup must exist.
 func TestBackupAndRestoreUnderFaults(t *testing.T) {
-	seed := uintFromEnv(t, seedEnv, rand.Uint64())
-	t.Logf("again: %s=%d go test -count=1 -run '^TestBackups$' ./tests/clustersim", seedEnv, seed)
+	seed := chooseSeed(t)
 	var all []savedBackup
 	sim := simulate(t, seed, func(*simulation) {}, func(sim *simulation, rng *rand.Rand) {
 		for i := range 4 {
@@ -42,7 +42,8 @@ func TestBackupAndRestoreUnderFaults(t *testing.T) {
 	}
 }
 
-// takeBackup takes a backup. The leader of a shard may die meanwhile.
+// takeBackup takes a backup through a random node. If killLeader is true, the leader of a random shard is killed
+// meanwhile.
 func (sim *simulation) takeBackup(rng *rand.Rand, killLeader bool) (s savedBackup) {
 	sim.reservations.mu.Lock()
 	s.reservationIDs = slices.Clone(sim.reservations.ids)
@@ -72,7 +73,8 @@ func (sim *simulation) takeBackup(rng *rand.Rand, killLeader bool) (s savedBacku
 	return s
 }
 
-// restoreAndVerify brings the backup into a cluster, and looks at what is there.
+// restoreAndVerify restores the backup into an empty cluster. It checks that a second restore is rejected, that the
+// stock of each SKU is balanced, and that the acknowledged reservations exist.
 func (s *savedBackup) restoreAndVerify(t *testing.T, c *cluster, skus []string) {
 	defer c.close()
 	sim := &simulation{cluster: c, deadline: time.Now().Add(maxVirtualTime)}
@@ -80,7 +82,7 @@ func (s *savedBackup) restoreAndVerify(t *testing.T, c *cluster, skus []string) 
 		t.Fatal(err)
 	}
 	killErr := make(chan error, 1)
-	if len(c.hosts) < defaultHosts { // no majority would be left
+	if len(c.hosts) < defaultHosts { // Killing a node would leave no quorum.
 		killErr <- nil
 	} else {
 		go func() {
@@ -104,11 +106,11 @@ func (s *savedBackup) restoreAndVerify(t *testing.T, c *cluster, skus []string) 
 	}
 	sim.restartStoppedNodes()
 	if _, err := c.hosts[0].runningNode().Restore(context.Background(), bytes.NewReader(s.backup)); !errors.Is(err, backup.ErrClusterInUse) {
-		t.Errorf("once more: %v", err)
+		t.Errorf("a second Restore returned %v, want ErrClusterInUse", err)
 	}
 	for _, sku := range skus {
 		if sums := sim.readReconciliation(sku); !sums.Balanced {
-			t.Errorf("%s: the cluster says %+v", sku, sums)
+			t.Errorf("the stock reconciliation of %s is %+v, want it balanced", sku, sums)
 		}
 	}
 	for _, id := range s.reservationIDs {
@@ -120,5 +122,5 @@ func (s *savedBackup) restoreAndVerify(t *testing.T, c *cluster, skus []string) 
 			return err
 		})
 	}
-	t.Logf("%d reservations, %d tries", len(s.reservationIDs), attempts)
+	t.Logf("restored %d reservations in %d attempts", len(s.reservationIDs), attempts)
 }

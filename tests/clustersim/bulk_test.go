@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/testseed"
 	"stockade/router"
 	"stockade/router/api"
 )
@@ -19,7 +20,8 @@ const (
 	killsPerRequest = 2
 	// killWindowPerSKU is about half the virtual time that a bulk request needs for each SKU.
 	killWindowPerSKU = 200 * time.Microsecond
-	// abandonedRequestTime is enough virtual time for the requests of killed nodes to give up. A real process would exit.
+	// abandonedRequestTime is enough virtual time for the requests of killed nodes to give up. A real process would
+	// exit.
 	abandonedRequestTime = 10 * time.Minute
 )
 
@@ -31,8 +33,8 @@ func TestBulkJobSurvivesKills(t *testing.T) {
 		size = 100
 	}
 	size = uintFromEnv(t, bulkSKUsEnv, size)
-	seed := uintFromEnv(t, seedEnv, rand.Uint64())
-	t.Logf("to repeat: %s=%d %s=%d go test -count=1 -run '^%s$' ./tests/clustersim", seedEnv, seed, bulkSKUsEnv, size, t.Name())
+	seed := seedOr(t, rand.Uint64())
+	t.Logf("to repeat: %s=%d %s=%d go test -count=1 -run '^%s$' ./tests/clustersim", testseed.Env, seed, bulkSKUsEnv, size, t.Name())
 	inVirtualTime(t, func(t *testing.T) {
 		c := newCluster(t, seed, defaultHosts, 2)
 		c.baseConfig.InUse = 1 + int(seed%2)
@@ -129,7 +131,8 @@ func (s *bulkShop) sendAndKillNode(path, key string, body any) {
 	s.readSKUs("limit=1") // This waits until all shards have a leader.
 }
 
-// retryUntilDone retries a request until no SKU is left. An attempt that times out keeps running beside the next one.
+// retryUntilDone retries a request until no SKU is left. An attempt that times out keeps running beside the next
+// one.
 func (s *bulkShop) retryUntilDone(path, key string, body any) api.BulkResult {
 	for deadline := time.Now().Add(retryTimeout); time.Now().Before(deadline); <-time.After(5 * time.Second) {
 		response, err := s.randomHost().call(true, "POST", path, key, body)
@@ -137,7 +140,7 @@ func (s *bulkShop) retryUntilDone(path, key string, body any) api.BulkResult {
 			continue
 		}
 		if path == "/v1/bulk/undo" && response.status == http.StatusBadRequest {
-			return api.BulkResult{} // The job was killed before it started. The books must show that.
+			return api.BulkResult{} // The job was killed before it started, so no SKU may have changed.
 		}
 		var result api.BulkResult
 		if response.status != http.StatusOK || json.Unmarshal(response.body, &result) != nil || result.Refused > result.Retryable {

@@ -17,36 +17,40 @@ import (
 
 const (
 	requestTimeout = 4 * time.Second
-	// retryTimeout is how long a client retries, longer than any fault.
+	// retryTimeout is how long a client retries a request. It is longer than any fault.
 	retryTimeout = 3 * time.Minute
 
-	// maxClockError is how far log time may be ahead: the clocks' drift during a run. After
-	// all nodes were down and a majority's clocks were wrong, log time may also be late
-	// until the clocks are right. Holds follow expires_at.
+	// maxClockError is how far log time may be ahead, which is the drift of the clocks during a run. Log time can
+	// also lag, if all nodes were down while a majority of the clocks were wrong. Expiry is checked against
+	// expires_at.
 	maxClockError = 200 * time.Millisecond
 
-	lostResponseRate = 0.03 // share of answers that are lost
+	// lostResponseRate is the fraction of responses that a client discards, as if the network had lost them.
+	lostResponseRate = 0.03
 )
 
-// Reasons for a missing answer.
+// These errors explain why a request has no response.
 var (
 	errConnectionRefused = errors.New("connection refused")
-	errNoResponse        = errors.New("no answer")
+	errNoResponse        = errors.New("no response")
 )
 
-// httpResponse is an HTTP answer.
+// httpResponse is the part of an HTTP response that the tests read.
 type httpResponse struct {
 	status   int
 	body     []byte
 	replayed bool
 }
 
-// call sends one request to a host's data or ops port.
+// call sends one request to the data port or the admin port of the host. It returns errConnectionRefused if no node
+// is running, and errNoResponse if the request times out or the node ends or is paused.
 func (h *host) call(admin bool, method, path, key string, body any) (httpResponse, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	h.mu.Lock()
-	handler, down, paused := h.dataHandler, h.down, h.paused
+	handler := h.dataHandler
+	down := h.down
+	paused := h.paused
 	if admin {
 		handler = h.adminHandler
 	}
@@ -75,7 +79,7 @@ func (h *host) call(admin bool, method, path, key string, body any) (httpRespons
 	}()
 	select {
 	case resp := <-responses:
-		if paused || ctx.Err() != nil { // the client has left, so handlers write nothing
+		if paused || ctx.Err() != nil { // After a timeout, the handler writes no response.
 			return httpResponse{}, errNoResponse
 		}
 		return resp, nil
@@ -85,27 +89,27 @@ func (h *host) call(admin bool, method, path, key string, body any) (httpRespons
 	return httpResponse{}, errNoResponse
 }
 
-// client simulates one buyer after the other.
+// client simulates a series of buyers, or the warehouse that changes the stock.
 type client struct {
 	sim    *simulation
 	number int
 	rand   *rand.Rand
 }
 
-// request is a call with what it sends.
+// request is a call for the checker's operation history, with the HTTP request that performs it.
 type request struct {
 	checker.Call
 	path  string
-	admin bool // sent to the ops port
+	admin bool // whether the request goes to the admin port
 	body  any
-	// keyless requests are sent once and without a key, and any shard with units may serve
-	// them. The history has a key for them.
+	// A keyless request is sent once and without an idempotency key, so any shard with units may serve it. The
+	// operation history still identifies it by a key.
 	keyless bool
-	// moveTargetCall is what another SKU gets by a move, as a call of the history; nil: it is none.
+	// moveTargetCall records the units that the target SKU of a move receives. It is nil for other requests.
 	moveTargetCall *checker.Call
 }
 
-// idempotencyKey is the idempotency key that is sent, if any.
+// idempotencyKey returns the key to send with the request, or an empty string if there is none.
 func (req *request) idempotencyKey() string {
 	switch req.Kind {
 	case checker.Reserve:
@@ -119,9 +123,11 @@ func (req *request) idempotencyKey() string {
 	return req.Op
 }
 
-// sendWithRetries sends a request to one host after the other until it has a final answer. Each
-// attempt is a call of the history. If units are scarce, some requests are given up after
-// answers that nothing was done: then nothing may be held for them at the end.
+// sendWithRetries sends a request to random hosts until it has a final response. It records each attempt in the
+// operation history.
+//
+// If stock is scarce, it abandons some reserve requests after responses which guarantee that nothing was applied.
+// No reservation may exist for those requests at the end of the run.
 func (c *client) sendWithRetries(req request) (checker.Answer, error) {
 	deadline, outcomeUnknown := time.Now().Add(retryTimeout), false
 	var attemptLog []string
@@ -135,7 +141,7 @@ func (c *client) sendWithRetries(req request) (checker.Answer, error) {
 		}
 		resp, err := h.call(req.admin, http.MethodPost, req.path, req.idempotencyKey(), req.body)
 		if errors.Is(err, errConnectionRefused) {
-			resp.status = http.StatusServiceUnavailable // nothing was sent
+			resp.status = http.StatusServiceUnavailable // The request was never sent.
 		}
 		if err == nil && c.rand.Float64() < lostResponseRate {
 			resp = httpResponse{}
@@ -162,13 +168,13 @@ func (c *client) sendWithRetries(req request) (checker.Answer, error) {
 			return got, nil
 		}
 		if time.Now().After(deadline) {
-			return got, fmt.Errorf("no answer within %v; last: %w, %d %s", retryTimeout, err, resp.status, resp.body)
+			return got, fmt.Errorf("no final response within %v; last attempt: %w, %d %s", retryTimeout, err, resp.status, resp.body)
 		}
 		<-time.After(time.Duration(10+c.rand.IntN(200)) * time.Millisecond)
 	}
 }
 
-// runOrders makes reservations and ends some of them until the run is over.
+// runOrders places orders until the simulation stops.
 func (c *client) runOrders() {
 	for n := 0; !c.sim.stopping.Load() && !c.sim.t.Failed(); n++ {
 		<-time.After(time.Duration(c.rand.Int64N(int64(c.sim.maxOrderPause))))
@@ -178,7 +184,7 @@ func (c *client) runOrders() {
 	}
 }
 
-// placeOrder makes one reservation, and calls decide.
+// placeOrder sends one reserve request, and calls finishReservation if it succeeds.
 func (c *client) placeOrder(key string) error {
 	sku := c.sim.skus[c.rand.IntN(len(c.sim.skus))]
 	ttl := longTTL
@@ -206,7 +212,7 @@ func (c *client) placeOrder(key string) error {
 		return err
 	}
 	if got.Outcome != checker.Held {
-		return fmt.Errorf("reserve: %s %s", got.Outcome, got.Code)
+		return fmt.Errorf("reserve returned %s %s, want a reservation or insufficient stock", got.Outcome, got.Code)
 	}
 	c.sim.reservations.addID(got.ID)
 	if c.sim.sendsBuyerIDs && !req.keyless {
@@ -215,7 +221,8 @@ func (c *client) placeOrder(key string) error {
 	return c.finishReservation(req.Call, got.ID, ttl)
 }
 
-// finishReservation confirms, cancels or keeps a reservation; it changes and extends some before.
+// finishReservation confirms or cancels a reservation, or leaves it open. It first changes or extends some
+// reservations. It then ships or returns some of the confirmed ones.
 func (c *client) finishReservation(reserveCall checker.Call, id string, ttl time.Duration) (err error) {
 	<-time.After(time.Duration(c.rand.Int64N(int64(time.Second))))
 	if c.rand.IntN(4) == 0 {
@@ -238,7 +245,7 @@ func (c *client) finishReservation(reserveCall checker.Call, id string, ttl time
 	reserveCall.Kind, reserveCall.ID = kind, id
 	got, err := c.sendWithRetries(request{Call: reserveCall, path: "/v1/reservations/" + id + "/" + string(kind)})
 	if err == nil && (got.Outcome == checker.Refused || got.Outcome == checker.Odd) {
-		err = fmt.Errorf("%s of %s: %s", kind, id, got.Code)
+		err = fmt.Errorf("%s of %s was unexpectedly rejected with %s", kind, id, got.Code)
 	}
 	if err != nil || kind != checker.Confirm || got.Outcome != checker.Sold {
 		return err
@@ -251,18 +258,19 @@ func (c *client) finishReservation(reserveCall checker.Call, id string, ttl time
 	return c.returnUnits(reserveCall, id)
 }
 
-// ship has sold units leave the house.
+// ship reports the shipment of a confirmed reservation.
 func (c *client) ship(reserveCall checker.Call, id string) error {
 	reserveCall.Kind, reserveCall.ID = checker.Ship, id
 	got, err := c.sendWithRetries(request{Call: reserveCall, path: "/v1/reservations/" + id + "/ship"})
 	if err == nil && got.Outcome != checker.Sold {
-		err = fmt.Errorf("ship %s: %s %s", id, got.Outcome, got.Code)
+		err = fmt.Errorf("the shipment of %s returned %s %s, want success", id, got.Outcome, got.Code)
 	}
 	return err
 }
 
-// chooseActionWhenScarce decides if units are scarce: most sold units are returned and no hold lasts
-// long, so that clients compete until the end.
+// chooseActionWhenScarce chooses how to end a reservation if stock is scarce. It returns an empty kind to let the
+// reservation expire. It rarely confirms and never leaves a long reservation open, so that clients compete for
+// units until the end.
 func (c *client) chooseActionWhenScarce(ttl time.Duration) checker.Kind {
 	switch n := c.rand.IntN(100); {
 	case n < 10:
@@ -273,15 +281,16 @@ func (c *client) chooseActionWhenScarce(ttl time.Duration) checker.Kind {
 	return checker.Cancel
 }
 
-// reservationLog are the reservations that clients know, and the requests that they gave up after an
-// answer that nothing was done or that units were short.
+// reservationLog collects the reservations that clients have created, and the requests that left a client without
+// one.
 type reservationLog struct {
 	mu        sync.Mutex
 	ids       []string
 	abandoned []abandonedRequest
-	accepted  []acceptedRequest // to be asked for again
+	accepted  []acceptedRequest // requests that TestSplitUnderFaults replays
 }
 
+// acceptedRequest is a successful reserve request, with the ID of its reservation.
 type acceptedRequest struct {
 	request
 	id string
@@ -293,10 +302,12 @@ func (l *reservationLog) addAccepted(req request, id string) {
 	l.accepted = append(l.accepted, acceptedRequest{req, id})
 }
 
+// abandonedRequest is a request that was rejected for insufficient stock, or that its client stopped retrying.
 type abandonedRequest struct {
 	request
 	attemptLog []string
-	rejected   bool // false: the only answers were that nothing was done
+	// rejected is false if every response said that the request was not applied.
+	rejected bool
 }
 
 func (l *reservationLog) addAbandoned(req abandonedRequest) {

@@ -19,33 +19,40 @@ import (
 const (
 	defaultHosts = 3
 
-	// defaultMaxNetworkDelay and defaultMaxSyncDelay are the longest times of a network hop and of a
-	// sync without faults.
+	// defaultMaxNetworkDelay and defaultMaxSyncDelay bound a network hop and an fsync while there are no faults.
 	defaultMaxNetworkDelay = 2 * time.Millisecond
 	defaultMaxSyncDelay    = 20 * time.Millisecond
 
-	walSegmentSize = 64 << 10 // small, so that segments change in a short run
+	// walSegmentSize is small, so that even a short run fills several segments.
+	walSegmentSize = 64 << 10
 
-	maxDriftPPM = 80 // ppm; two clocks may differ by 200
+	maxDriftPPM = 80 // Two clocks are allowed to differ by 200 ppm.
 )
 
-// cluster is a group of hosts with their network.
+// cluster is a group of simulated hosts with their network.
 type cluster struct {
 	t           *testing.T
 	dir         string
 	baseConfig  shard.Config
 	net         *memnet.Network
 	hosts       []*host
-	lostSectors atomic.Int64 // sectors lost in power failures
+	lostSectors atomic.Int64 // disk sectors lost in power failures
 
 	mu              sync.Mutex // guards the following fields
-	rand            *rand.Rand // of the network and the disks
+	rand            *rand.Rand // for the network, the disks and the clocks
 	maxNetworkDelay time.Duration
 	maxSyncDelay    time.Duration
 }
 
 func newCluster(t *testing.T, seed uint64, hosts, shards int) *cluster {
-	c := &cluster{t: t, dir: t.TempDir(), baseConfig: shard.DefaultConfig(), rand: rand.New(rand.NewPCG(seed, 7)), maxNetworkDelay: defaultMaxNetworkDelay, maxSyncDelay: defaultMaxSyncDelay}
+	c := &cluster{
+		t:               t,
+		dir:             t.TempDir(),
+		baseConfig:      shard.DefaultConfig(),
+		rand:            rand.New(rand.NewPCG(seed, 7)),
+		maxNetworkDelay: defaultMaxNetworkDelay,
+		maxSyncDelay:    defaultMaxSyncDelay,
+	}
 	c.net = memnet.NewOver(memnet.NewWires(c.randomNetworkDelay, nil))
 	for i := range hosts {
 		name := fmt.Sprintf("n%d", i+1)
@@ -62,14 +69,14 @@ func newCluster(t *testing.T, seed uint64, hosts, shards int) *cluster {
 	return c
 }
 
-// randomDuration draws a time.
+// randomDuration returns a random duration below longest(). It calls longest while it holds mu.
 func (c *cluster) randomDuration(longest func() time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return time.Duration(c.rand.Int64N(int64(longest())))
 }
 
-// randomNetworkDelay is the delay of a packet.
+// randomNetworkDelay returns the delay of one packet.
 func (c *cluster) randomNetworkDelay() time.Duration {
 	return 50*time.Microsecond + c.randomDuration(func() time.Duration { return c.maxNetworkDelay })
 }
@@ -88,14 +95,14 @@ func (c *cluster) newDisk() *simdisk.Disk {
 	})
 }
 
-// setMaxDelays changes the maximum times of hops and syncs.
+// setMaxDelays sets the longest duration of a network hop and of an fsync.
 func (c *cluster) setMaxDelays(delay, sync time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.maxNetworkDelay, c.maxSyncDelay = delay, sync
 }
 
-// openAll opens all nodes concurrently.
+// openAll concurrently starts the node of every member that has none running.
 func (c *cluster) openAll() error {
 	members := c.members()
 	errs := make([]error, len(members))
@@ -111,7 +118,7 @@ func (c *cluster) openAll() error {
 	return errors.Join(errs...)
 }
 
-// close ends everything.
+// close stops all nodes, and waits until the network is idle.
 func (c *cluster) close() {
 	c.net.Wires().Resume()
 	for _, h := range c.hosts {

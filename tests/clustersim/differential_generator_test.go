@@ -113,8 +113,8 @@ func (g *callGenerator) step(state shopState) scriptStep {
 	return step
 }
 
-// takesEffectAtOnce reports whether the manual promises that the next request sees the whole effect of a call. It
-// makes no such promise for released units, for shipments, or for units that go to other reservations.
+// takesEffectAtOnce reports whether the manual guarantees that the next request sees the whole effect of a call.
+// There is no such guarantee for released units, for shipments, or for units that go to other reservations.
 func (g *callGenerator) takesEffectAtOnce(call scriptCall) bool {
 	for _, sku := range shopSKUs {
 		if hasClaims(g.state.sku(sku)) {

@@ -15,7 +15,7 @@ const (
 	differencesHeading = "### Differences between one and several shards"
 )
 
-// A documentedDifference is one row of the table of differences. If it has neither of the two functions, no script can
+// A documentedDifference is one row of the table of differences. If it has none of the functions, no script can
 // show the difference.
 type documentedDifference struct {
 	// name is the first cell of the row.

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// shopMaxNetworkDelay and shopMaxSyncDelay are the longest network hop and the longest fsync. They are short, so that a cluster
-	// settles quickly.
+	// shopMaxNetworkDelay and shopMaxSyncDelay are the longest network hop and the longest fsync. They are short,
+	// so that a cluster settles quickly.
 	shopMaxNetworkDelay = 500 * time.Microsecond
 	shopMaxSyncDelay    = 2 * time.Millisecond
 
@@ -185,7 +185,8 @@ func (s *shopCluster) readAll() shopState {
 // items of a list are named by their SKU, as in "lines.cap.quantity". The field "http" is the status code.
 type document map[string]string
 
-// incomparableFields lists the fields that describe the cluster rather than the shop, and texts that contain such fields.
+// incomparableFields lists the fields that describe the cluster rather than the shop, and texts that contain such
+// fields.
 var incomparableFields = []string{"id", "buckets", "shards", "detail"}
 
 func documentOf(response *httptest.ResponseRecorder) document {

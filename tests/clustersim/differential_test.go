@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"stockade/internal/testutil/testseed"
 )
 
 const (
@@ -37,9 +39,9 @@ var expectedCoverage = []struct {
 // Every third script starts with one active shard and activates the others later.
 func TestDifferential(t *testing.T) {
 	// With -short, the seeds after this one need only one node.
-	first := uintFromEnv(t, seedEnv, rand.Uint64N(1<<32)*threeNodesEvery+1)
+	first := seedOr(t, rand.Uint64N(1<<32)*threeNodesEvery+1)
 	count := scriptsPerSeed * uintFromEnv(t, seedsEnv, defaultSeeds)
-	if os.Getenv(seedEnv) != "" && os.Getenv(seedsEnv) == "" {
+	if os.Getenv(testseed.Env) != "" && os.Getenv(seedsEnv) == "" {
 		count = 1
 	} else if testing.Short() {
 		count = shortScripts
@@ -56,7 +58,7 @@ func TestDifferential(t *testing.T) {
 			t.Fatalf("undocumented difference on %d node(s): %v\n"+
 				"To repeat: %s=%d go test -run '^TestDifferential$' ./tests/clustersim\n"+
 				"To replay the shortened script, save it in %s and run TestDifferentialScripts:\n\n%v",
-				nodes, result.undocumented, seedEnv, seed, savedScripts, result.script)
+				nodes, result.undocumented, testseed.Env, seed, savedScripts, result.script)
 		}
 		for name, n := range result.allowed {
 			allowed[name] += n

@@ -68,7 +68,7 @@ func (s *catalogueShop) audits(skus int) []api.Audit {
 			err = json.Unmarshal(response.body, &audits[i])
 		}
 		if err != nil || !audits[i].Balanced {
-			s.t.Fatalf("expected balanced books, got %s and error %v", response.body, err)
+			s.t.Fatalf("expected a balanced stock reconciliation, got %s and error %v", response.body, err)
 		}
 	}
 	return audits

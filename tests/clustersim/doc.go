@@ -1,11 +1,13 @@
-// Package clustersim runs whole clusters in virtual time for its tests: real
-// nodes with hashicorp/raft, its transport, the journal, and the real router
-// behind the real HTTP handlers. Simulated are the network (internal/testutil/memnet), disks
-// that lose unsynced data (shard/storage/simdisk), and a clock per host that drifts and
-// jumps. Clients make reservations meanwhile, and in the end their answers are
-// compared with the state of the cluster.
+// Package clustersim tests whole clusters in virtual time. The nodes, hashicorp/raft, its transport, the
+// write-ahead log, the router and the HTTP handlers are real. These parts are simulated:
+//   - the network (internal/testutil/memnet)
+//   - the disks, which lose data that was not fsynced (shard/storage/simdisk)
+//   - the clock of each host, which drifts and jumps
 //
-// A seed determines all random choices, but not the order of goroutines that are
-// ready at the same time. So a failing seed may take some attempts to fail
-// again; TestProtocol (shard/leader/waitqueue) repeats a seed exactly.
+// Clients create reservations while faults are injected. At the end, their responses are checked against the state
+// of the cluster.
+//
+// The seed (STOCKADE_TEST_SEED) determines all random choices, but not the order of goroutines that are ready at
+// the same time. A failing seed can therefore need several attempts to fail again. In contrast, TestProtocol in
+// shard/leader/waitqueue repeats a seed exactly.
 package clustersim

@@ -18,13 +18,12 @@ import (
 	"stockade/router/api"
 )
 
-// TestEventsSurviveFailovers follows the events of a cluster that sells while leaders are killed, cut off and stopped,
-// and nodes lose their power. Readers go on where they were, at any other node. All get the same events of each
-// shard, in the same order, each once; and tables that are kept by the events alone equal what the
-// cluster answers.
+// TestEventsSurviveFailovers reads the events of a cluster under load while leaders are killed, partitioned or
+// stopped, or lose power. Readers resume from their cursor on random nodes. All readers must receive the events of
+// each shard exactly once and in the same order. Tables that are built from the events alone must match the
+// cluster.
 func TestEventsSurviveFailovers(t *testing.T) {
-	seed := uintFromEnv(t, seedEnv, rand.Uint64())
-	t.Logf("again: %s=%d go test -count=1 -run '^TestEvents$' ./tests/clustersim", seedEnv, seed)
+	seed := chooseSeed(t)
 	simulate(t, seed, func(*simulation) {}, func(sim *simulation, rng *rand.Rand) {
 		readers := []*eventReader{{sim: sim, cursor: "0"}, {sim: sim, cursor: "0"}, {sim: sim}}
 		ctx, stop := context.WithCancel(context.Background())
@@ -41,14 +40,14 @@ func TestEventsSurviveFailovers(t *testing.T) {
 		}
 		sim.stopping.Store(true)
 		sim.clientsRunning.Wait()
-		<-time.After(10 * time.Second) // what is held for a short time expires, and readers hear of it
+		<-time.After(10 * time.Second) // Short reservations expire, and the readers receive those events.
 		stop()
 		reading.Wait()
 		checkEventReaders(sim, readers)
 	})
 }
 
-// injectLeaderFault does something to the leader of a shard.
+// injectLeaderFault kills, partitions, stops or powers off the leader of a random shard, depending on kind.
 func (sim *simulation) injectLeaderFault(rng *rand.Rand, kind int) {
 	sim.waitUntilHealthy()
 	h := sim.waitForLeader(rng.IntN(defaultShards))
@@ -59,7 +58,7 @@ func (sim *simulation) injectLeaderFault(rng *rand.Rand, kind int) {
 			sim.t.Error(err)
 		}
 	case 1:
-		sim.logf("%s is cut off", h.name)
+		sim.logf("%s is partitioned", h.name)
 		sim.net.Isolate(h.name, true)
 		<-time.After(3 * time.Second)
 		sim.net.Isolate(h.name, false)
@@ -67,7 +66,7 @@ func (sim *simulation) injectLeaderFault(rng *rand.Rand, kind int) {
 		sim.logf("%s is stopped", h.name)
 		h.stop(sim.t)
 	case 3:
-		sim.logf("%s loses its power", h.name)
+		sim.logf("%s loses power", h.name)
 		if err := h.losePower(h.disk.Draw()); err != nil {
 			sim.t.Error(err)
 		}
@@ -75,22 +74,25 @@ func (sim *simulation) injectLeaderFault(rng *rand.Rand, kind int) {
 	<-time.After(time.Duration(rng.Int64N(int64(2 * time.Second))))
 }
 
-// eventReader reads from one host after the other, and keeps tables. It is an http.ResponseWriter.
+// eventReader reads the event stream from random hosts, and builds tables from the events. It implements
+// http.ResponseWriter, so that the handler writes directly to it.
 type eventReader struct {
 	sim    *simulation
 	cursor string
 
 	header          http.Header
 	status          int
-	partialLine     []byte // of a line
+	partialLine     []byte
 	eventIDsByShard map[string][]string
 	reservations    map[string]api.Reservation
 	onHand          map[string]int64
 }
 
-// follow reads until ctx ends. It leaves a host now and then.
+// follow reads events until ctx ends. It switches to a random host every few seconds, and when its host goes down.
 func (e *eventReader) follow(ctx context.Context, rng *rand.Rand) {
-	e.eventIDsByShard, e.reservations, e.onHand = map[string][]string{}, map[string]api.Reservation{}, map[string]int64{}
+	e.eventIDsByShard = map[string][]string{}
+	e.reservations = map[string]api.Reservation{}
+	e.onHand = map[string]int64{}
 	for ctx.Err() == nil {
 		h := e.sim.hosts[rng.IntN(len(e.sim.hosts))]
 		h.mu.Lock()
@@ -108,12 +110,14 @@ func (e *eventReader) follow(ctx context.Context, rng *rand.Rand) {
 			case <-readCtx.Done():
 			}
 		}()
-		e.header, e.status, e.partialLine = http.Header{}, 0, nil
+		e.header = http.Header{}
+		e.status = 0
+		e.partialLine = nil
 		request := httptest.NewRequestWithContext(readCtx, http.MethodGet, "http://"+h.name+"/v1/events?after="+url.QueryEscape(e.cursor), nil)
 		handler.ServeHTTP(e, request)
 		disconnect()
 		if e.status == http.StatusGone {
-			e.sim.t.Errorf("%s: %s", h.name, e.partialLine)
+			e.sim.t.Errorf("%s returned 410, want the stream to resume at the cursor: %s", h.name, e.partialLine)
 			return
 		}
 	}
@@ -139,8 +143,8 @@ func (e *eventReader) Write(b []byte) (int, error) {
 		e.partialLine = rest
 		var event api.Event
 		if err := json.Unmarshal(line, &event); err != nil {
-			e.sim.t.Errorf("%v: %s", err, line)
-			return 0, errors.New("no event")
+			e.sim.t.Errorf("decoding an event failed: %v; the line is %s", err, line)
+			return 0, errors.New("invalid event")
 		}
 		e.applyEvent(&event)
 	}
@@ -168,29 +172,30 @@ func (e *eventReader) applyEvent(event *api.Event) {
 	}
 }
 
-// checkEventReaders compares what the readers got.
+// checkEventReaders checks that the readers received the same events, and that their tables match the cluster.
 func checkEventReaders(sim *simulation, readers []*eventReader) {
-	reference := readers[0] // began before there was anything
+	reference := readers[0] // This reader started at the first event.
 	for _, e := range readers {
 		if len(e.eventIDsByShard) != defaultShards {
-			sim.t.Errorf("a reader has events of %d shards", len(e.eventIDsByShard))
+			sim.t.Errorf("a reader received events from %d shards, want all shards", len(e.eventIDsByShard))
 		}
 		for shard, ids := range e.eventIDsByShard {
 			seen := map[string]bool{}
 			for _, id := range ids {
 				if seen[id] {
-					sim.t.Errorf("event %s came twice", id)
+					sim.t.Errorf("event %s was received twice, want once", id)
 				}
 				seen[id] = true
 			}
 			n := min(len(ids), len(reference.eventIDsByShard[shard]))
 			if a, b := ids[len(ids)-n:], reference.eventIDsByShard[shard][len(reference.eventIDsByShard[shard])-n:]; fmt.Sprint(a) != fmt.Sprint(b) {
-				sim.t.Errorf("shard %s: two readers got\n%v\n%v", shard, a, b)
+				sim.t.Errorf("shard %s: two readers received different events, want the same:\n%v\n%v", shard, a, b)
 			}
 		}
 	}
-	if !maps.Equal(readers[0].onHand, readers[1].onHand) || len(readers[0].onHand) != len(sim.skus)+1 { // with pairBundleSKU
-		sim.t.Errorf("stock: %v and %v", readers[0].onHand, readers[1].onHand)
+	// The extra SKU is pairBundleSKU.
+	if !maps.Equal(readers[0].onHand, readers[1].onHand) || len(readers[0].onHand) != len(sim.skus)+1 {
+		sim.t.Errorf("the readers have the stock tables %v and %v, want equal tables with all SKUs", readers[0].onHand, readers[1].onHand)
 	}
 	for id, fromEvents := range reference.reservations {
 		sim.eventually("reservation "+id+" is read", recoveryTimeout, func() error {
@@ -202,15 +207,15 @@ func checkEventReaders(sim *simulation, readers []*eventReader) {
 			if err := json.Unmarshal(a.body, &fromAPI); err != nil {
 				return err
 			}
-			fromAPI.Backordered, fromEvents.Backordered = nil, nil // only the last unit that comes has an event
+			fromAPI.Backordered, fromEvents.Backordered = nil, nil // Only the arrival of the last unit emits an event.
 			if fmt.Sprint(fromAPI) != fmt.Sprint(fromEvents) {
-				sim.t.Errorf("heard %+v\n it is %+v", fromEvents, fromAPI)
+				sim.t.Errorf("the events describe the reservation as\n%+v\nbut the API returns\n%+v", fromEvents, fromAPI)
 			}
 			return nil
 		})
 	}
 	sim.logf("%d reservations", len(reference.reservations))
 	if len(reference.reservations) == 0 {
-		sim.t.Error("nothing was sold")
+		sim.t.Error("the reader saw no reservations, want at least one")
 	}
 }

@@ -18,38 +18,39 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// fault is a fault of a cluster. begin starts it and returns the function that
-// ends it; the caller restarts nodes that have ended.
+// fault is one kind of fault. Its inject function starts the fault, and returns a function that ends it. The caller
+// restarts any nodes that have exited.
 type fault struct {
 	name   string
 	inject func(r *simulation, d *rand.Rand) (mend func() error, err error)
 }
 
-const clockJumpFault = "a clock is set"
+const clockJumpFault = "a clock jumps"
 
-// allFaults are all faults. Several may happen at once.
+// allFaults lists the faults that injectFaults chooses from. Several can be active at once.
 var allFaults = []fault{
-	{"a host is cut off", isolateHost},
+	{"a host is partitioned", isolateHost},
 	{"a link is cut in one direction", cutLinkOneWay},
 	{"a link is cut", cutLink},
 	{"connections break", breakConnections},
 	{"the network is slow", slowNetworkAndDisks},
-	{"a host stands still", pauseHost},
+	{"a host is paused", pauseHost},
 	{"processes are killed", killRandomNodes},
 	{"hosts lose power", losePower},
 	{"a node is stopped", stopRandomNode},
 	{"a disk stalls", stallDisk},
-	{"syncs fail", failSyncs},
+	{"fsyncs fail", failSyncs},
 	{"a disk is full", fillDisk},
 	{clockJumpFault, jumpClock},
 	{"a file is damaged", damageFile},
 }
 
+// noHeal ends a fault that leaves nothing to undo.
 func noHeal() error { return nil }
 
 func (sim *simulation) randomHost(rng *rand.Rand) *host { return sim.hosts[rng.IntN(len(sim.hosts))] }
 
-// randomHosts draws one or more hosts.
+// randomHosts returns one or more random hosts.
 func (sim *simulation) randomHosts(rng *rand.Rand) (all []*host) {
 	for _, i := range rng.Perm(len(sim.hosts))[:1+rng.IntN(len(sim.hosts))] {
 		all = append(all, sim.hosts[i])
@@ -60,11 +61,11 @@ func (sim *simulation) randomHosts(rng *rand.Rand) (all []*host) {
 func isolateHost(sim *simulation, rng *rand.Rand) (func() error, error) {
 	h := sim.randomHost(rng)
 	sim.net.Isolate(h.name, true)
-	sim.logf("%s is cut off", h.name)
+	sim.logf("%s is partitioned", h.name)
 	return func() error { sim.net.Isolate(h.name, false); return nil }, nil
 }
 
-// randomLink draws two hosts.
+// randomLink returns the names of two different random hosts.
 func (sim *simulation) randomLink(rng *rand.Rand) (a, b string) {
 	two := rng.Perm(len(sim.hosts))[:2]
 	return sim.hosts[two[0]].name, sim.hosts[two[1]].name
@@ -73,7 +74,7 @@ func (sim *simulation) randomLink(rng *rand.Rand) (a, b string) {
 func cutLinkOneWay(sim *simulation, rng *rand.Rand) (func() error, error) {
 	from, to := sim.randomLink(rng)
 	sim.net.Wires().Cut(from, to, true)
-	sim.logf("%s no longer hears %s", to, from)
+	sim.logf("%s receives no packets from %s", to, from)
 	return func() error { sim.net.Wires().Cut(from, to, false); return nil }, nil
 }
 
@@ -81,7 +82,7 @@ func cutLink(sim *simulation, rng *rand.Rand) (func() error, error) {
 	a, b := sim.randomLink(rng)
 	sim.net.Wires().Cut(a, b, true)
 	sim.net.Wires().Cut(b, a, true)
-	sim.logf("%s and %s do not hear each other", a, b)
+	sim.logf("the link between %s and %s is cut", a, b)
 	return func() error {
 		sim.net.Wires().Cut(a, b, false)
 		sim.net.Wires().Cut(b, a, false)
@@ -92,20 +93,20 @@ func cutLink(sim *simulation, rng *rand.Rand) (func() error, error) {
 func breakConnections(sim *simulation, rng *rand.Rand) (func() error, error) {
 	a, b := sim.randomLink(rng)
 	sim.net.Break(a, b)
-	sim.logf("connections of %s and %s break", a, b)
+	sim.logf("the connections between %s and %s break", a, b)
 	return noHeal, nil
 }
 
 func slowNetworkAndDisks(sim *simulation, rng *rand.Rand) (func() error, error) {
 	delay, sync := time.Duration(1+rng.Int64N(60))*time.Millisecond, time.Duration(1+rng.Int64N(100))*time.Millisecond
-	sim.logf("hops take up to %v and syncs up to %v", delay, sync)
+	sim.logf("network hops take up to %v and fsyncs up to %v", delay, sync)
 	sim.setMaxDelays(delay, sync)
 	return func() error { sim.setMaxDelays(defaultMaxNetworkDelay, defaultMaxSyncDelay); return nil }, nil
 }
 
 func pauseHost(sim *simulation, rng *rand.Rand) (func() error, error) {
 	h := sim.randomHost(rng)
-	sim.logf("%s stands still", h.name)
+	sim.logf("%s is paused", h.name)
 	h.setPaused(true)
 	return func() error { h.setPaused(false); return nil }, nil
 }
@@ -123,7 +124,7 @@ func killRandomNodes(sim *simulation, rng *rand.Rand) (func() error, error) {
 func losePower(sim *simulation, rng *rand.Rand) (func() error, error) {
 	for _, h := range sim.randomHosts(rng) {
 		leftover := h.disk.Draw()
-		sim.logf("%s loses its power; left is %v", h.name, leftover)
+		sim.logf("%s loses power; unsynced data that survives: %v", h.name, leftover)
 		if err := h.losePower(leftover); err != nil {
 			return nil, err
 		}
@@ -145,12 +146,12 @@ func stallDisk(sim *simulation, rng *rand.Rand) (func() error, error) {
 	return func() error { h.disk.Stall(false); return nil }, nil
 }
 
-// failSyncs makes a node stop itself. Its unwritten data is lost if the power
-// fails afterwards; otherwise it is still in the page cache.
+// failSyncs makes the fsyncs of a node fail, so that the node exits. If the host then loses power, the unsynced
+// data is lost. Otherwise that data is still in the page cache.
 func failSyncs(sim *simulation, rng *rand.Rand) (func() error, error) {
 	h := sim.randomHost(rng)
 	losesPower := rng.IntN(2) == 0
-	sim.logf("syncs of %s fail; then the power: %v", h.name, losesPower)
+	sim.logf("fsyncs of %s fail; power failure afterward: %v", h.name, losesPower)
 	h.disk.Fail(true)
 	return func() error {
 		h.disk.Fail(false)
@@ -168,23 +169,22 @@ func fillDisk(sim *simulation, rng *rand.Rand) (func() error, error) {
 	return func() error { h.disk.Fill(false); return nil }, nil
 }
 
-// jumpClock sets one host's wall clock until the next time or the end of the run.
-// All others are right, so a majority is.
+// jumpClock moves the wall clock of one host by up to a day, until the next call or the end of the run. It resets
+// the other clocks, so a majority is always correct.
 func jumpClock(sim *simulation, rng *rand.Rand) (func() error, error) {
 	for _, h := range sim.hosts {
 		h.clock.wallOffset.Store(0)
 	}
 	offset := time.Duration(rng.Int64N(int64(48*time.Hour))) - 24*time.Hour
 	h := sim.randomHost(rng)
-	sim.logf("the clock of %s is set by %v", h.name, offset)
+	sim.logf("the clock of %s jumps by %v", h.name, offset)
 	h.clock.wallOffset.Store(int64(offset))
 	return noHeal, nil
 }
 
-// damageFile flips a bit in a file of a stopped host. The other two must have
-// answered without it before: then they have everything that was acknowledged,
-// and one replica may be lost. The damaged node must start, or report the damage
-// and be rebuilt.
+// damageFile kills a node and flips a bit in one of its files. It first waits until the other two nodes have made
+// progress alone. They then have every acknowledged write, so one replica may be lost. The damaged node must either
+// start, or report the damage and be rebuilt.
 func damageFile(sim *simulation, rng *rand.Rand) (func() error, error) {
 	sim.waitUntilHealthy()
 	h := sim.randomHost(rng)
@@ -207,9 +207,8 @@ func damageFile(sim *simulation, rng *rand.Rand) (func() error, error) {
 	return func() error { return sim.restartDamagedNode(h, path) }, nil
 }
 
-// damageIdentityFile flips a bit in a file with the identity of the node or the
-// cluster. The node must start unchanged, or report the damage; then it gets its
-// copy back.
+// damageIdentityFile flips a bit in a file that identifies the node or the cluster. The node must either start
+// normally or report the damage. In the second case, the original file is restored.
 func damageIdentityFile(sim *simulation, h *host, path string, rng *rand.Rand) (func() error, error) {
 	original, err := os.ReadFile(path)
 	if err == nil {
@@ -220,11 +219,11 @@ func damageIdentityFile(sim *simulation, h *host, path string, rng *rand.Rand) (
 		h.reconnect()
 		switch err := h.open(); {
 		case err == nil:
-			sim.faultCounts["damage without a consequence"]++
+			sim.faultCounts["harmless damage"]++
 		case strings.Contains(err.Error(), path+" is corrupt"):
-			sim.faultCounts["damage found at the start"]++
+			sim.faultCounts["damage detected at startup"]++
 			if err := errors.Join(os.WriteFile(path, original, 0o600), h.open()); err != nil {
-				return fmt.Errorf("%s: open with its own %s: %w", h.name, path, err)
+				return fmt.Errorf("%s: start after restoring %s: %w", h.name, path, err)
 			}
 		default:
 			return fmt.Errorf("%s: open with a damaged %s: %w", h.name, path, err)
@@ -234,14 +233,14 @@ func damageIdentityFile(sim *simulation, h *host, path string, rng *rand.Rand) (
 	}, err
 }
 
-// flipBitInRandomFile flips a bit in one of the files below a directory.
+// flipBitInRandomFile flips a bit in a random file in the subdirectories of dir, and returns the path of that file.
 func flipBitInRandomFile(dir string, rng *rand.Rand) (path string, err error) {
 	all := map[string]int64{}
 	err = filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
 			return err
 		}
-		if filepath.Dir(path) == dir { // the small ones
+		if filepath.Dir(path) == dir { // The identity files are left to damageIdentityFile.
 			return nil
 		}
 		content, err := os.ReadFile(path)
@@ -257,7 +256,7 @@ func flipBitInRandomFile(dir string, rng *rand.Rand) (path string, err error) {
 	return path, flipBitInFile(path, all[path], rng)
 }
 
-// flipBitInFile flips a bit in a file.
+// flipBitInFile flips a random bit in the first size bytes of a file.
 func flipBitInFile(path string, size int64, rng *rand.Rand) error {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -272,16 +271,17 @@ func flipBitInFile(path string, size int64, rng *rand.Rand) error {
 	return errors.Join(err, f.Close())
 }
 
-// restartDamagedNode follows the advice of a damaged node.
+// restartDamagedNode starts a node that has a damaged file. If the node reports the damage, restartDamagedNode
+// follows the repair advice and starts the node again.
 func (sim *simulation) restartDamagedNode(h *host, path string) error {
 	h.reconnect()
 	err := h.open()
 	var damaged *wal.DamageError
 	switch {
 	case err == nil:
-		sim.faultCounts["damage without a consequence"]++
+		sim.faultCounts["harmless damage"]++
 	case errors.As(err, &damaged) && strings.HasPrefix(damaged.Path, h.dir()):
-		sim.faultCounts["damage found at the start"]++
+		sim.faultCounts["damage detected at startup"]++
 		advice := regexp.MustCompile(`move the directory (\S+) away`).FindStringSubmatch(damaged.Repair)
 		if err := os.RemoveAll(advice[1]); err != nil {
 			return err
@@ -296,9 +296,14 @@ func (sim *simulation) restartDamagedNode(h *host, path string) error {
 	return nil
 }
 
-// isExpectedFatalError reports whether a node may stop itself with this error.
+// isExpectedFatalError reports whether the injected faults can legitimately make a node exit with err.
 func isExpectedFatalError(err error) bool {
-	const stuck, slow, removed = "uncommitted entries", "the disk has not responded", "its data directory can no longer be used" // shard/conflict.go, shard/storage/wal, shard/cluster/clusterconfig
+	// These texts come from shard, shard/storage/wal and shard/cluster/clusterconfig.
+	const (
+		stuck   = "uncommitted entries"
+		slow    = "the disk has not responded"
+		removed = "its data directory can no longer be used"
+	)
 	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.ENOSPC) ||
 		strings.Contains(err.Error(), stuck) || strings.Contains(err.Error(), slow) || strings.Contains(err.Error(), removed)
 }

@@ -26,28 +26,28 @@ import (
 	"stockade/shard/storage/simdisk"
 )
 
-// openTimeout bounds the opening of a node, in virtual time.
+// openTimeout bounds the startup of a node, in virtual time.
 const openTimeout = time.Minute
 
-// host is a machine with one node and its router. What its disk has is in a
-// directory, and after a power failure in another one: the old node may still write
-// to the first until it has ended.
+// host is a simulated machine with one node and its router. A directory holds the contents of its disk. After a
+// kill or a power failure, the host uses a new directory, because the old node can write to the old one until it
+// has closed.
 type host struct {
 	cluster      *cluster
 	name         string
 	clock        *hostClock
-	newestFormat format.Version // that the program there knows
+	newestFormat format.Version // the newest format that the host's version supports
 
-	mu            sync.Mutex // guards what follows
-	dirGeneration int        // directories so far
+	mu            sync.Mutex // guards the following fields
+	dirGeneration int        // number of the current data directory
 	disk          *simdisk.Disk
-	node          *shard.Node // nil: it does not run
+	node          *shard.Node // nil while no node is running
 	dataHandler   http.Handler
 	adminHandler  http.Handler
-	down          chan struct{} // closed when the node that runs has crashed
+	down          chan struct{} // closed when the running node ends
 	paused        bool
-	nonMember     bool           // it is no part of the cluster: not yet, or not any more
-	closingNodes  sync.WaitGroup // nodes that crashed and are still being closed
+	nonMember     bool           // the host has not joined the cluster, or has left it
+	closingNodes  sync.WaitGroup // counts killed nodes that are still closing
 }
 
 func newHost(c *cluster, number int) *host {
@@ -56,18 +56,21 @@ func newHost(c *cluster, number int) *host {
 	return h
 }
 
-// dir is where the node has its data now.
+// dir returns the current data directory of the node.
 func (h *host) dir() string {
 	return filepath.Join(h.cluster.dir, fmt.Sprintf("%s-%d", h.name, h.dirGeneration))
 }
 
-// config is the node's configuration.
+// config returns the configuration of the node.
 func (h *host) config() shard.Config {
 	cfg := h.cluster.baseConfig
 	cfg.NodeID = shardrpc.NodeID(h.name)
 	cfg.DataDir, cfg.Listen = h.dir(), h.name
-	cfg.Network, cfg.Files, cfg.Clock, cfg.Newest = h.cluster.net.Host(h.name), h.disk, h.clock, h.newestFormat
-	cfg.Find = func(context.Context) (all []clusterconfig.Peer, _ error) { // as gossip does
+	cfg.Network = h.cluster.net.Host(h.name)
+	cfg.Files = h.disk
+	cfg.Clock = h.clock
+	cfg.Newest = h.newestFormat
+	cfg.Find = func(context.Context) (all []clusterconfig.Peer, _ error) { // This replaces gossip.
 		for _, other := range h.cluster.members() {
 			all = append(all, clusterconfig.Peer{ID: shardrpc.NodeID(other.name), Addr: other.name})
 		}
@@ -97,23 +100,28 @@ func (h *host) open() error {
 	return nil
 }
 
-// newHandlers puts a router and the API before a node, as the program does.
+// newHandlers puts a router and the HTTP API in front of a node, as the stockade binary does.
 func newHandlers(node *shard.Node, log *slog.Logger) (data, ops http.Handler) {
 	registry := prometheus.NewRegistry()
 	return httpapi.New(httpapi.Config{
-		Router:  router.New(router.Config{Members: node, Dispatcher: node.Dispatcher(), Levels: node.LevelTable(), Metrics: router.NewMetrics(registry)}),
+		Router: router.New(router.Config{
+			Members:    node,
+			Dispatcher: node.Dispatcher(),
+			Levels:     node.LevelTable(),
+			Metrics:    router.NewMetrics(registry),
+		}),
 		Metrics: httpapi.NewMetrics(registry), Log: log,
 	})
 }
 
-// setNonMember reports whether the host is no part of the cluster.
+// setNonMember sets whether the host is outside the cluster. openAll starts no node on such a host.
 func (h *host) setNonMember(nonMember bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.nonMember = nonMember
 }
 
-// members are the hosts that are part of the cluster.
+// members returns the hosts that belong to the cluster.
 func (c *cluster) members() (in []*host) {
 	for _, h := range c.hosts {
 		h.mu.Lock()
@@ -125,20 +133,22 @@ func (c *cluster) members() (in []*host) {
 	return in
 }
 
-// runningNode is the node, if it runs.
+// runningNode returns the host's node, or nil if none is running.
 func (h *host) runningNode() *shard.Node {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.node
 }
 
-// detachNode gets the node out of the host; nil: none runs. Requests under way at it end
-// without an answer.
+// detachNode removes the running node from the host and returns it. It returns nil if none is running. Requests in
+// flight end without a response.
 func (h *host) detachNode() *shard.Node {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	n := h.node
-	h.node, h.dataHandler, h.adminHandler = nil, nil, nil
+	h.node = nil
+	h.dataHandler = nil
+	h.adminHandler = nil
 	if n != nil {
 		close(h.down)
 		_ = h.cluster.takeFatalError(n)
@@ -146,12 +156,13 @@ func (h *host) detachNode() *shard.Node {
 	return n
 }
 
-// takeFatalError is why a node had to end itself, if it had to. It may for few reasons.
+// takeFatalError receives the error that made a node exit, and returns nil if there is none. It fails the test if
+// the injected faults do not explain the error.
 func (c *cluster) takeFatalError(n *shard.Node) error {
 	select {
 	case err := <-n.Fatal():
 		if !isExpectedFatalError(err) {
-			c.t.Errorf("%s ended itself: %v", n.ID(), err)
+			c.t.Errorf("%s exited with an unexpected error: %v", n.ID(), err)
 		}
 		return err
 	default:
@@ -159,8 +170,8 @@ func (c *cluster) takeFatalError(n *shard.Node) error {
 	}
 }
 
-// stop ends the node gracefully; requests under way are answered first. One whose disk
-// fails or hangs does not end in time, and its process exits all the same.
+// stop shuts the node down gracefully, so requests in flight get their responses. A node with a failed or stalled
+// disk does not close in time. stop then kills it, because a real process would exit anyway.
 func (h *host) stop(t *testing.T) {
 	n := h.runningNode()
 	if n == nil {
@@ -171,15 +182,14 @@ func (h *host) stop(t *testing.T) {
 		h.detachNode()
 		return
 	case !isExpectedFatalError(err) && h.cluster.takeFatalError(n) == nil:
-		t.Errorf("%s: close: %v", h.name, err)
+		t.Errorf("closing %s returned %v, want nil or an error from an injected fault", h.name, err)
 	}
 	if err := h.kill(); err != nil {
 		t.Error(err)
 	}
 }
 
-// setPaused has the host hear and say nothing, without a connection that breaks, or lets it
-// go on.
+// setPaused pauses or resumes the host. A paused host sends and receives nothing, but its connections stay open.
 func (h *host) setPaused(paused bool) {
 	h.mu.Lock()
 	h.paused = paused
@@ -187,8 +197,8 @@ func (h *host) setPaused(paused bool) {
 	h.cluster.net.Wires().Pause(h.name, paused)
 }
 
-// kill ends the node without a word, as kill -9 does. What it wrote can be read, and
-// what the disk has of that is another question.
+// kill ends the node abruptly, as kill -9 does. Everything that the node wrote stays readable, but unsynced data
+// can still be lost in a later power failure.
 func (h *host) kill() error {
 	oldDir, err := h.abortNode()
 	if oldDir == "" || err != nil {
@@ -198,8 +208,8 @@ func (h *host) kill() error {
 	return err
 }
 
-// losePower takes the power. The disk keeps what was synced and of the rest what left
-// says.
+// losePower simulates a power failure. The disk keeps all fsynced data, and the argument selects which unsynced
+// data survives.
 func (h *host) losePower(leftover simdisk.Leftover) error {
 	oldDir, err := h.abortNode()
 	if oldDir == "" || err != nil {
@@ -211,9 +221,10 @@ func (h *host) losePower(leftover simdisk.Leftover) error {
 	return err
 }
 
-// abortNode ends the node at this moment: its network goes silent, and its directory is a
-// new one with what can be read in the old one, which is returned; empty: no node
-// runs. The old one is for the node to end in.
+// abortNode ends the node immediately. It isolates the host from the network, and copies the data to a new
+// directory for the next start. The old node closes in the background, in the old directory.
+//
+// It returns the old directory, or an empty string if no node was running.
 func (h *host) abortNode() (oldDir string, err error) {
 	n := h.detachNode()
 	if n == nil {
@@ -221,7 +232,7 @@ func (h *host) abortNode() (oldDir string, err error) {
 	}
 	h.cluster.net.Isolate(h.name, true)
 	h.disk.PowerOff()
-	synctest.Wait() // nobody is in the middle of a system call
+	synctest.Wait() // No goroutine is in the middle of a system call.
 	oldDir = h.dir()
 	h.dirGeneration++
 	if err := os.CopyFS(h.dir(), os.DirFS(oldDir)); err != nil {
@@ -229,20 +240,21 @@ func (h *host) abortNode() (oldDir string, err error) {
 	}
 	h.closingNodes.Go(func() {
 		canceled, cancel := context.WithCancel(context.Background())
-		cancel() // there is nothing to be finished, and nobody to be told
+		cancel() // A killed node finishes no work and notifies no peers.
 		_ = n.Close(canceled)
 		_ = os.RemoveAll(oldDir)
 	})
 	return oldDir, nil
 }
 
-// reconnect lets the network reach the host again, when what ran there has ended.
+// reconnect waits until killed nodes have closed, and then connects the host to the network again.
 func (h *host) reconnect() {
 	h.closingNodes.Wait()
 	h.cluster.net.Isolate(h.name, false)
 }
 
-// hostClock is the clocks of a host: both drift, and the time of day can be set.
+// hostClock provides the monotonic clock and the wall clock of a host. Both drift, and the wall clock can also
+// jump.
 type hostClock struct {
 	raftfsm.Clock
 	driftPPM   int64
@@ -251,10 +263,10 @@ type hostClock struct {
 
 func newHostClock(ppm int64) *hostClock { return &hostClock{Clock: simtime.Clock{}, driftPPM: ppm} }
 
-// wallNow is the right time of day: virtual time begins in the year 2000.
+// wallNow returns the correct wall time of the simulation. It adds 26 years, because virtual time starts in 2000.
 func wallNow() time.Time { return time.Now().AddDate(26, 0, 0) }
 
-// toVirtualTime is a moment of today in the time of the test; zero stays zero.
+// toVirtualTime converts a wall time of the simulation to the time that time.Now uses. The zero time stays zero.
 func toVirtualTime(t time.Time) time.Time {
 	if t.IsZero() {
 		return t
@@ -274,7 +286,7 @@ func (c *hostClock) Wall() time.Time {
 	return wallNow().Add(drifted + time.Duration(c.wallOffset.Load()))
 }
 
-// newNodeLogger drops what nodes log, unless the test is verbose.
+// newNodeLogger returns a logger that discards everything, unless logEnv is set.
 func newNodeLogger() *slog.Logger {
 	if os.Getenv(logEnv) == "" {
 		return slog.New(slog.DiscardHandler)

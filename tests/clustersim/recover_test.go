@@ -10,13 +10,13 @@ import (
 	"stockade/shard/backup"
 )
 
-// TestRecoverAfterQuorumLoss loses three of five nodes for good, and with them the majority of some shards. The data
-// directories of the other two, one of which was cut off before, make a backup. It comes back in a new
-// cluster with all that was answered before, and all units are accounted for.
+// TestRecoverAfterQuorumLoss permanently loses three of five nodes, and with them the quorum of some shards. It
+// builds a backup from the data directories of the other two nodes, one of which was partitioned earlier. After a
+// restore into a new cluster, the reservations that were acknowledged before the partition must exist, and all
+// units must be accounted for.
 func TestRecoverAfterQuorumLoss(t *testing.T) {
 	skipIfShort(t)
-	seed := uintFromEnv(t, seedEnv, rand.Uint64())
-	t.Logf("again: %s=%d go test -count=1 -run '^TestRecover$' ./tests/clustersim", seedEnv, seed)
+	seed := chooseSeed(t)
 	var found savedBackup
 	sim := simulate(t, seed, func(sim *simulation) {
 		sim.hosts = append(sim.hosts, newHost(sim.cluster, defaultHosts), newHost(sim.cluster, defaultHosts+1))
@@ -36,15 +36,15 @@ func TestRecoverAfterQuorumLoss(t *testing.T) {
 	})
 }
 
-// recoverFromSurvivors kills all nodes, and looks what two of them have. That may not fit together, if one took a
-// snapshot while the other one was cut off.
+// recoverFromSurvivors kills all nodes, builds a backup from the data directories of two of them, and restarts the
+// cluster. The recovery can fail if one node took a snapshot while the other was partitioned.
 func (sim *simulation) recoverFromSurvivors(rng *rand.Rand) (s savedBackup, err error) {
 	first, second := sim.chooseSurvivors()
 	sim.reservations.mu.Lock()
 	s.reservationIDs = slices.Clone(sim.reservations.ids)
 	sim.reservations.mu.Unlock()
 	<-time.After(time.Second)
-	sim.logf("%s is cut off, and then all nodes are killed but %s", first.name, second.name)
+	sim.logf("%s is partitioned, and then all nodes are killed; the other survivor is %s", first.name, second.name)
 	sim.net.Isolate(first.name, true)
 	<-time.After(time.Duration(rng.Int64N(int64(time.Second))))
 	for _, h := range sim.hosts {
@@ -65,7 +65,7 @@ func (sim *simulation) recoverFromSurvivors(rng *rand.Rand) (s savedBackup, err 
 	return s, err
 }
 
-// chooseSurvivors are two nodes that have replicas of all shards, and neither has all.
+// chooseSurvivors returns two hosts that together have replicas of all shards, although neither does alone.
 func (sim *simulation) chooseSurvivors() (first, second *host) {
 	table := sim.hosts[0].runningNode().Cluster().Hosts
 	has := func(h *host) (shards int) {

@@ -11,29 +11,31 @@ import (
 	"stockade/router/api"
 )
 
-// apiClient is a shop that talks to a cluster without faults.
+// apiClient sends requests to one host of a cluster without faults.
 type apiClient struct {
 	t    *testing.T
 	host *host
 }
 
-// mustCall sends a request, wants a status, and reads the answer.
+// mustCall sends a request, and fails the test unless the response has the status want. It decodes the body if into
+// is not nil.
 func (c apiClient) mustCall(want int, method, path, key string, body, into any) httpResponse {
 	c.t.Helper()
 	resp, err := c.host.call(strings.HasPrefix(path, "/v1/skus"), method, path, key, body)
 	if err != nil || resp.status != want {
-		c.t.Fatalf("%s %s: %v, %d instead of %d: %s", method, path, err, resp.status, want, resp.body)
+		c.t.Fatalf("%s %s: error %v, status %d, want status %d: %s", method, path, err, resp.status, want, resp.body)
 	}
 	if into != nil {
 		if err := json.Unmarshal(resp.body, into); err != nil {
-			c.t.Fatalf("%s %s: %v: %s", method, path, err, resp.body)
+			c.t.Fatalf("decoding the response to %s %s failed: %v: %s", method, path, err, resp.body)
 		}
 	}
 	return resp
 }
 
-// TestReturnAfterRetentionPeriod returns units a day after they were sold, when the record of their
-// reservation is gone: over HTTP, once for each key, never more than it bought, and off the buyer's count.
+// TestReturnAfterRetentionPeriod returns units over HTTP after the full record of their reservation was purged.
+// Each idempotency key must take effect once. A return must not exceed the units sold, and must reduce the buyer's
+// count.
 func TestReturnAfterRetentionPeriod(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		c := newCluster(t, 1, defaultHosts, defaultShards)
@@ -55,8 +57,8 @@ func TestReturnAfterRetentionPeriod(t *testing.T) {
 	})
 }
 
-// waitForPurge has the records of ann's reservations go: they do so together with those
-// that were made next in the same shard.
+// waitForPurge waits until the records of the buyer ann are purged. A shard purges records in blocks, so
+// waitForPurge first fills the current block with short reservations.
 func (c apiClient) waitForPurge() {
 	c.t.Helper()
 	var filler api.ReserveBatchRequest
@@ -65,24 +67,25 @@ func (c apiClient) waitForPurge() {
 			ReserveRequest: api.ReserveRequest{SKU: "pin", Quantity: 1, BuyerID: "ann", TTLSeconds: 1},
 		})
 	}
-	var reserveCall api.BatchAnswer
-	c.mustCall(200, "POST", "/v1/reservations/batch", "", filler, &reserveCall)
-	next := "/v1/reservations/" + reserveCall.Results[0].Reservation.ID // of a sale more is known
+	var created api.BatchAnswer
+	c.mustCall(200, "POST", "/v1/reservations/batch", "", filler, &created)
+	// Unlike a sale, this reservation leaves no receipt.
+	next := "/v1/reservations/" + created.Results[0].Reservation.ID
 	for range 60 {
 		<-time.After(time.Second)
 		if resp, err := c.host.call(false, http.MethodGet, next, "", nil); err == nil && resp.status == http.StatusNotFound {
 			return
 		}
 	}
-	c.t.Fatal("the record is still there")
+	c.t.Fatal("the expired reservation is still readable after 60 seconds, want it purged")
 }
 
-// checkLateConfirmReplay repeats a confirmation, which is known for as long as the units can be returned.
+// checkLateConfirmReplay checks that a retry of the confirmation is replayed throughout the return window.
 func (c apiClient) checkLateConfirmReplay(path string) {
 	c.t.Helper()
 	var r api.Reservation
 	if resp := c.mustCall(200, "POST", path+"/confirm", "", nil, &r); !resp.replayed || r.Status != api.StatusConfirmed {
-		c.t.Errorf("a late confirm is told: %s", resp.body)
+		c.t.Errorf("a retry of the confirmation returned %s, want a replay with the status confirmed", resp.body)
 	}
 }
 
@@ -95,7 +98,7 @@ func (c apiClient) checkLateReturns(path string) {
 		c.t.Helper()
 		var b api.Buyer
 		if c.mustCall(200, "GET", "/v1/skus/drop/buyers/ann", "", nil, &b); b.Counted != want || b.MaxPerBuyer != 2 {
-			c.t.Errorf("the limit counts %+v, want %d", b, want)
+			c.t.Errorf("the buyer's usage is %+v, want %d counted units and a limit of 2", b, want)
 		}
 	}
 	more := api.ReserveRequest{SKU: "drop", Quantity: 1, BuyerID: "ann"}
@@ -104,7 +107,7 @@ func (c apiClient) checkLateReturns(path string) {
 	c.mustCall(400, "POST", path+"/return", "much", returnRequest(3), nil)
 	for i := range 2 {
 		if resp := c.mustCall(200, "POST", path+"/return", "one", returnRequest(1), nil); resp.replayed != (i == 1) {
-			c.t.Errorf("return %d: replayed is %v", i, resp.replayed)
+			c.t.Errorf("attempt %d of the return has replayed=%v, want only the second attempt replayed", i, resp.replayed)
 		}
 	}
 	expectCounted(1)

@@ -6,20 +6,23 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/testseed"
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// TestSplitUnderFaults sells from one shard, and at some moment of a run full of faults from all of them. Then each key from before
-// gets its first answer again. Every second run has five nodes, of which some lead a shard and have no replica of the
-// first.
+// TestSplitUnderFaults starts with one active shard, and activates the others while faults are injected. A retry of
+// each earlier request must then return the original reservation. Odd seeds use five nodes, so some nodes lead a
+// shard without having a replica of shard 0.
 func TestSplitUnderFaults(t *testing.T) {
 	skipIfShort(t)
 	seeds := uintFromEnv(t, seedsEnv, defaultSeeds)
-	first := uintFromEnv(t, seedEnv, rand.Uint64())
+	first := seedOr(t, rand.Uint64())
 	for seed := first; seed != first+seeds && !t.Failed(); seed++ {
-		t.Logf("again: %s=%d go test -count=1 -run '^TestSplit$' ./tests/clustersim", seedEnv, seed)
+		t.Logf("to repeat: %s=%d go test -count=1 -run '^TestSplitUnderFaults$' ./tests/clustersim", testseed.Env, seed)
 		simulate(t, seed, func(sim *simulation) {
-			sim.faultCount, sim.sendsBuyerIDs, sim.baseConfig.InUse = int(uintFromEnv(t, faultsEnv, 8))/2, true, 1
+			sim.faultCount = int(uintFromEnv(t, faultsEnv, 8)) / 2
+			sim.sendsBuyerIDs = true
+			sim.baseConfig.InUse = 1
 			sim.activeShards.Store(1)
 			for i := range 2 * int(seed%2) {
 				h := newHost(sim.cluster, defaultHosts+i)
@@ -51,7 +54,7 @@ func (sim *simulation) splitDuringFaults(rng *rand.Rand) {
 	sim.injectFaults(rng)
 }
 
-// replayAcceptedRequests sends again what was asked for until now.
+// replayAcceptedRequests retries every reserve request that has succeeded so far, and expects the same reservation.
 func (sim *simulation) replayAcceptedRequests() {
 	sim.reservations.mu.Lock()
 	before := sim.reservations.accepted
@@ -59,7 +62,7 @@ func (sim *simulation) replayAcceptedRequests() {
 	c := sim.newClient(clientCount + 1)
 	for _, req := range before {
 		if got, err := c.sendWithRetries(req.request); err != nil || got.ID != req.id {
-			sim.t.Errorf("key %s got %s, and then %s: %v", req.Key, req.id, got.ID, err)
+			sim.t.Errorf("key %s created reservation %s, but its retry returned %s (error %v)", req.Key, req.id, got.ID, err)
 		}
 	}
 }

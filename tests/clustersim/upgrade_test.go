@@ -17,17 +17,19 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// TestRollingUpgrade sells while one host after the other gets a version that knows a newer format. That
-// differs in its number only, which is enough for the old version to end itself if it ever reads it. Each
-// host is away until it needs snapshots, so both versions send them to each other. One host goes back
-// and forth; when the cluster uses the new format none can.
+// TestRollingUpgrade upgrades each host of a cluster under load to a version that supports a newer format. That
+// format differs only in its number, which is enough to make the old version exit if it ever reads it.
+//
+// Each host stays down until it needs snapshots, so both versions send snapshots to each other. One host is rolled
+// back and upgraded again. Once the cluster uses the new format, a rollback must fail.
 func TestRollingUpgrade(t *testing.T) {
 	skipIfShort(t)
 	const before, after = format.Newest, format.Newest + 1
-	seed := uintFromEnv(t, seedEnv, rand.Uint64())
-	t.Logf("again: %s=%d go test -count=1 -run '^TestRollingUpgrade$' ./tests/clustersim", seedEnv, seed)
+	seed := chooseSeed(t)
 	simulate(t, seed, func(sim *simulation) {
-		sim.baseConfig.Storage.SnapshotEvery, sim.baseConfig.Storage.SnapshotAfter, sim.baseConfig.Storage.Trailing = 2*time.Second, 8, 4
+		sim.baseConfig.Storage.SnapshotEvery = 2 * time.Second
+		sim.baseConfig.Storage.SnapshotAfter = 8
+		sim.baseConfig.Storage.Trailing = 4
 	}, func(sim *simulation, rng *rand.Rand) {
 		for _, step := range []struct {
 			host int
@@ -43,23 +45,25 @@ func TestRollingUpgrade(t *testing.T) {
 		sim.waitForProgress()
 
 		h := sim.randomHost(rng)
-		for h.stop(t); !h.hasEntriesOf(after); h.stop(t) { // who asks may have been refused by who leads, without an entry
+		// Progress does not imply a log entry in the new format, because a leader can reject requests without
+		// writing one.
+		for h.stop(t); !h.hasEntriesOf(after); h.stop(t) {
 			sim.restartStoppedNodes()
 			sim.waitForProgress()
 		}
 		h.newestFormat = before
 		if err := h.open(); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("uses format %d, but this version of Stockade supports formats up to %d", after, before)) {
-			t.Errorf("the old version was started: %v", err)
+			t.Errorf("starting the old version returned %v, want an error about the newer format", err)
 		}
 		h.newestFormat = after
 		sim.restartStoppedNodes()
 	})
 }
 
-// replaceVersion restarts a host with a version that knows the formats up to newest.
+// replaceVersion restarts a host with a version that supports the formats up to newest.
 func (sim *simulation) replaceVersion(rng *rand.Rand, h *host, newest format.Version) {
 	sim.waitUntilHealthy()
-	sim.logf("%s gets a version that knows format %d", h.name, newest)
+	sim.logf("%s restarts with a version that supports format %d", h.name, newest)
 	if rng.IntN(2) == 0 {
 		h.stop(sim.t)
 	} else if err := h.kill(); err != nil {
@@ -72,7 +76,7 @@ func (sim *simulation) replaceVersion(rng *rand.Rand, h *host, newest format.Ver
 	sim.waitForProgress()
 }
 
-// waitForFormat waits until all nodes write a format.
+// waitForFormat waits until all nodes write the given format.
 func (sim *simulation) waitForFormat(f format.Version) {
 	sim.eventually(fmt.Sprintf("the cluster uses format %d", f), startTimeout, func() error {
 		for _, h := range sim.hosts {
@@ -84,7 +88,8 @@ func (sim *simulation) waitForFormat(f format.Version) {
 	})
 }
 
-// hasEntriesOf looks for a log entry in a format that only the made-up version knows.
+// hasEntriesOf reports whether the host's write-ahead log has an entry in format f, which only the simulated newer
+// version supports.
 func (h *host) hasEntriesOf(f format.Version) (found bool) {
 	files, _ := filepath.Glob(filepath.Join(h.dir(), "journal", "*.log"))
 	for _, file := range files {

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"testing"
@@ -14,8 +13,9 @@ import (
 	"stockade/router/api"
 )
 
-// TestAllocationSurvivesFailover: units are put aside for partners whose SKUs are looked after by several shards, while the leader that
-// gives them is killed. Then the leader that has to send some back is killed too. Each request is repeated.
+// TestAllocationSurvivesFailover moves units to partner SKUs with different anchor shards, and kills the leader of
+// the source's anchor shard meanwhile. It then makes a timed allocation, and kills the leader that must move the
+// unsold units back. Each move is sent twice.
 func TestAllocationSurvivesFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
@@ -33,7 +33,7 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 				return apitest.Call(http.MethodPost, n.Ops, "/v1/skus/"+lamp+"/move", key, req)
 			})
 			if err != nil || resp.Status != http.StatusOK {
-				t.Fatalf("%+v: %v, %d %s", req, err, resp.Status, resp.Body)
+				t.Fatalf("the move %+v returned error %v and status %d, want 200: %s", req, err, resp.Status, resp.Body)
 			}
 		}
 	}
@@ -45,7 +45,7 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 				sum += reconcileStock(t, nodes[0].addresses, fmt.Sprint("aside-", i)).OnHand
 			}
 			if now := reconcileStock(t, nodes[0].addresses, lamp); now.OnHand != lamps || sum != others {
-				return fmt.Errorf("%d lamps and %d of the partners are on hand, want %d and %d", now.OnHand, sum, lamps, others)
+				return fmt.Errorf("the source has %d units on hand and the partners have %d, want %d and %d", now.OnHand, sum, lamps, others)
 			}
 			return nil
 		})
@@ -57,16 +57,16 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 		move(i, fmt.Sprint("aside-", i), api.MoveRequest{ToSKU: fmt.Sprint("aside-", i), Quantity: 5})
 	}
 	startAll(t, nodes)
-	check("all have theirs", 30, partners*6)
+	check("the partners have received their units", 30, partners*6)
 
 	backAt := time.Now().Add(10 * time.Second)
 	move(0, "aside-back", api.MoveRequest{ToSKU: "aside-0", Quantity: 20, BackAt: api.TimeOf(backAt)})
 	sold, p := reserveLines(t, nodes[0], "aside-sold", "ann", api.Line{SKU: "aside-0", Quantity: 18})
 	if p.Code != "" {
-		t.Fatal(errors.New(p.Code))
+		t.Fatalf("reserving the allocated units was rejected with %s, want success", p.Code)
 	}
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].HTTP, "/v1/reservations/"+sold.ID+"/confirm", "", nil)
 	nodes[leaderIndex(t, nodes, int(allocator.Anchor("aside-0", sharedShardCount)))].kill(t)
 	startAll(t, nodes)
-	check("what is not sold is back", 18, partners*6+12)
+	check("the unsold units are back", 18, partners*6+12)
 }

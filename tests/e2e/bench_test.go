@@ -20,12 +20,12 @@ import (
 	"stockade/router/api"
 )
 
-// documentedBenchCommand matches the benchmarks that documents show.
+// documentedBenchCommand matches the "stockade bench" commands in the documentation.
 var documentedBenchCommand = regexp.MustCompile(`(?m)^(?:go run \./cmd/)?stockade (bench(?: [^|>#\n]*)?)`)
 
-// TestBench runs, for a shorter time, what the documents show, and the other workloads, in an
-// open loop and in a closed one. That the units add up is the benchmark's own proof; whether
-// that notices is tested where it is.
+// TestBench briefly runs the benchmark commands from the documentation and the other workloads, in open and closed
+// loops. The benchmark itself verifies that the units add up. The tests in package bench check that this
+// verification detects errors.
 func TestBench(t *testing.T) {
 	t.Setenv("STOCKADE_OPS_URL", "http://"+sharedNodes(t)[0].Ops)
 	runs := []string{
@@ -35,15 +35,15 @@ func TestBench(t *testing.T) {
 	others := len(runs)
 	for _, page := range []string{"README.md", "docs/benchmark.md"} {
 		for _, m := range documentedBenchCommand.FindAllStringSubmatch(testfile.Read(t, "../../"+page), -1) {
-			if !strings.HasPrefix(m[1], "bench check") { // TestBenchReports has that
+			if !strings.HasPrefix(m[1], "bench check") { // TestBenchReports covers "bench check".
 				runs = append(runs, m[1])
 			}
 		}
 	}
 	if found := len(runs) - others; found < 4 {
-		t.Errorf("the documents have %d commands", found)
+		t.Errorf("found %d benchmark commands in the documentation, want at least 4", found)
 	}
-	t.Chdir(t.TempDir()) // the commands write files
+	t.Chdir(t.TempDir()) // The commands write files.
 	for _, line := range runs {
 		r := runCommand(t, append(strings.Fields(line), "--warmup", "100ms", "--duration", "500ms", "--json")...)
 		var result bench.Result
@@ -52,14 +52,14 @@ func TestBench(t *testing.T) {
 			continue
 		}
 		if result.Proof.Sold == 0 || !result.Proof.Holds() || result.Cluster.Nodes != 3 {
-			t.Errorf("%s: %s", line, r.Stdout)
+			t.Errorf("%s: want sold units, a successful verification and 3 nodes, got %s", line, r.Stdout)
 		}
 	}
 	var left api.AvailabilityPage
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, shared.nodes[0].HTTP, "/v1/availability?prefix=bench-&limit=1000", "", nil).Decode(t, &left)
 	for _, a := range left.Data {
 		if a.Available > 10_000_000 {
-			t.Errorf("%d units of %s are left", a.Available, a.SKU)
+			t.Errorf("%d units of %s are left, want the benchmark to remove its surplus stock", a.Available, a.SKU)
 		}
 	}
 }
@@ -75,23 +75,23 @@ func TestBenchReports(t *testing.T) {
 		t.Errorf("exit code %d: %s%s", r.Code, r.Stdout, r.Stderr)
 	}
 	if text := testfile.Read(t, html); !strings.Contains(text, "</html>") {
-		t.Errorf("the report is %.200s", text)
+		t.Errorf("the HTML report is incomplete: %.200s", text)
 	}
 	result := testfile.Write(t, "r.json", r.Stdout)
 	pass := testfile.Write(t, "pass.yaml", "objectives: [{measure: proof.holds, at_least: 1}]")
 	fail := testfile.Write(t, "fail.yaml", "objectives: [{measure: proof.holds, at_least: 1}, {measure: proof.sold, at_most: 0}]")
 	if r := runCommand(t, "bench", "check", "--slo", pass, result); r.Code != clitest.ExitOK || r.Stdout != "PASS  proof.holds: 1 (at least 1)\n" {
-		t.Errorf("%+v", r)
+		t.Errorf("bench check returned %+v, want exit code 0 and one PASS line", r)
 	}
 	r = runCommand(t, "bench", "check", "--slo", fail, result, "--json")
 	r.Expect(t, clitest.ExitError, "one or more objectives were not met")
 	if strings.Count(r.Stdout, `"pass":true`) != 1 || strings.Count(r.Stdout, `"pass":false`) != 1 {
-		t.Errorf("%s", r.Stdout)
+		t.Errorf("bench check printed %s, want one passed and one failed objective", r.Stdout)
 	}
 
 	ctx, interrupt := context.WithCancel(t.Context())
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPost { // the run has begun
+		if r.Method == http.MethodPost { // The run has begun.
 			interrupt()
 		}
 		w.WriteHeader(http.StatusServiceUnavailable)
@@ -106,6 +106,6 @@ func TestBenchReports(t *testing.T) {
 		t.Fatal(err)
 	}
 	if code := cmd.ProcessState.ExitCode(); code != clitest.ExitError || !strings.Contains(stdout.String(), "interrupted") || !strings.Contains(stdout.String(), "proof: ") {
-		t.Errorf("exit code %d: %s%s", code, stdout.String(), stderr.String())
+		t.Errorf("the interrupted run exited with code %d, want code 1 and a partial report: %s%s", code, stdout.String(), stderr.String())
 	}
 }

@@ -9,21 +9,21 @@ import (
 	"stockade/tests/checker"
 )
 
-// What the clients of a campaign do with their reservations, and changes of the stock
-// meanwhile.
+// This file contains the operations of a campaign on existing reservations, and its concurrent stock changes.
 
 const (
 	codeBelowReserved = "below-reserved"
 
-	// maxStockChangePause is the longest pause between two changes of the stock; each removes up to
+	// maxStockChangePause is the longest pause between two stock changes. Each change removes at most
 	// maxUnitsRemoved units.
 	maxStockChangePause = 2 * time.Second
 	maxUnitsRemoved     = saleStock / 2
 
-	minCallsForCoverage = 5000 // enough for all kinds of calls to be among them
+	// minCallsForCoverage is the number of calls from which every kind of call must occur.
+	minCallsForCoverage = 5000
 )
 
-// sendAction sends a request about a reservation, sometimes to two nodes at once.
+// sendAction sends a request about a reservation. If twice is true, it sends the request to two nodes at once.
 func (b *campaignBuyer) sendAction(call checker.Call, kind checker.Kind, body any, twice bool) checker.Answer {
 	call.Kind = kind
 	path := "/v1/reservations/" + call.ID + "/" + string(kind)
@@ -37,7 +37,7 @@ func (b *campaignBuyer) sendAction(call checker.Call, kind checker.Kind, body an
 	return got
 }
 
-// extend sets the remaining lifetime of a reservation; 0 means a day.
+// extend sets the remaining TTL of a reservation. A ttl of zero means one day.
 func (b *campaignBuyer) extend(call checker.Call, ttl time.Duration) {
 	if ttl == 0 {
 		ttl = 24 * time.Hour
@@ -46,27 +46,26 @@ func (b *campaignBuyer) extend(call checker.Call, ttl time.Duration) {
 	b.sendAction(call, checker.Extend, map[string]any{"ttl_seconds": int(ttl.Seconds())}, false)
 }
 
-// returnUnits returns sold units, sometimes in parts, and some returns twice at once.
+// returnUnits returns all units of a sale, sometimes in several parts. It sends some returns to two nodes at once.
 func (b *campaignBuyer) returnUnits(call checker.Call) {
 	sold := call.Units
 	for left, part := sold, 1; left > 0; part++ {
 		call.Op, call.Units = fmt.Sprintf("%s-return-%d", call.Key, part), 1+b.rand.IntN(left)
 		var body any
-		if call.Units < left || b.rand.IntN(2) == 0 { // without lines everything left is returned
+		if call.Units < left || b.rand.IntN(2) == 0 { // A request without lines returns all remaining units.
 			body = map[string]any{"lines": []map[string]any{{"sku": call.SKU, "quantity": call.Units}}}
 		}
 		got := b.sendAction(call, checker.Return, body, b.rand.IntN(4) == 0)
 		if got.Outcome != checker.Sold && got.Outcome != checker.Returned {
-			b.campaign.t.Errorf("return %d of %s: %s %s", call.Units, call.ID, got.Outcome, got.Code)
+			b.campaign.t.Errorf("returning %d units of %s had the outcome %s %s, want success", call.Units, call.ID, got.Outcome, got.Code)
 			return
 		}
 		left -= call.Units
 	}
 }
 
-// runStockChanges changes the stock of the current sale until the campaign is over: it removes some
-// units that are not held, and adds them again later. The stock never exceeds its start, so
-// that clients keep competing.
+// runStockChanges changes the stock of the current sale until the campaign stops. It removes some available units,
+// and adds them again later. The stock never exceeds its initial level, so that clients keep competing.
 func (c *campaign) runStockChanges() {
 	r := rand.New(rand.NewPCG(c.seed, uint64(c.buyerCount)+1))
 	missing, found := map[string]int{}, map[string]int{}
@@ -79,7 +78,7 @@ func (c *campaign) runStockChanges() {
 		if missing[sku] > 0 {
 			call.Kind, call.Units = checker.Restock, missing[sku]
 			body = map[string]any{"quantity": call.Units}
-			if c.supportsShipments && r.IntN(2) == 0 { // it matters how many more were counted than booked, in all counts
+			if c.supportsShipments && r.IntN(2) == 0 { // A count reports the total surplus over the book inventory.
 				found[sku] += call.Units
 				call.Kind, body = checker.Count, map[string]any{"booked": 1, "counted": 1 + found[sku]}
 			}
@@ -91,7 +90,7 @@ func (c *campaign) runStockChanges() {
 	}
 }
 
-// checkCallCoverage fails a campaign that left out a kind of call.
+// checkCallCoverage fails the test if a long campaign has no successful call of some kind.
 func (c *campaign) checkCallCoverage(report checker.Report) {
 	if report.Calls < minCallsForCoverage {
 		return
@@ -102,7 +101,7 @@ func (c *campaign) checkCallCoverage(report checker.Report) {
 	}
 	for _, kind := range kinds {
 		if report.Done[kind] == 0 {
-			c.t.Errorf("of %d calls none was done of this kind: %s", report.Calls, kind)
+			c.t.Errorf("the campaign made %d calls, want at least one successful call of the kind %s", report.Calls, kind)
 		}
 	}
 }

@@ -24,29 +24,30 @@ const (
 	campaignClients = 8
 	maxOrderPause   = 80 * time.Millisecond
 
-	// maxVerifiedAge is younger than the retention: such reservations are still known.
+	// maxVerifiedAge is shorter than the retention period, so reservations of this age can still be read.
 	maxVerifiedAge = 10 * time.Minute
 	briefTTL       = 2 * time.Second
 
-	// Limits of clock differences: how far log time may be ahead of this machine's clock,
-	// and how old the data behind a refusal may be.
-	maxLogTimeLead             = 200 * time.Millisecond
-	maxLogTimeLag              = time.Minute // how far log time may be behind: the time that all nodes were down
-	maxRejectionStaleness      = 50 * time.Millisecond
-	linearizationTimeoutPerSKU = 20 * time.Second // limit for finding one order of all calls of a SKU
-	linearizationTimeoutTotal  = 2 * time.Minute  // and of all SKUs: long campaigns have hundreds
+	// maxLogTimeLead is how far log time may be ahead of this machine's clock.
+	maxLogTimeLead = 200 * time.Millisecond
+	// maxLogTimeLag is how far log time may be behind, which is the time for which all nodes were down.
+	maxLogTimeLag = time.Minute
+	// maxRejectionStaleness is the maximum age of the stock levels on which a rejection is based.
+	maxRejectionStaleness = 50 * time.Millisecond
+	// These timeouts limit the search for a valid order of the calls. A long campaign has hundreds of SKUs.
+	linearizationTimeoutPerSKU = 20 * time.Second
+	linearizationTimeoutTotal  = 2 * time.Minute
 
-	minCallsForContention = 1000 // too few for buyers to compete
+	minCallsForContention = 1000 // With fewer calls, buyers may not compete for units.
 
-	// historyDir gets the history of a failed campaign.
+	// historyDir receives the operation history of a failed campaign.
 	historyDir     = "../../bin"
-	historyFileEnv = "HISTORY_FILE" // one to check again
-	historyKeyEnv  = "HISTORY_KEY"  // an idempotency key in it to draw
+	historyFileEnv = "HISTORY_FILE" // names a saved history for TestSavedHistory
+	historyKeyEnv  = "HISTORY_KEY"  // names an idempotency key whose calls are drawn
 )
 
-// Each sale of a campaign has two SKUs of its own, one with long holds and one with short
-// ones. They are plentiful at first, run short, and are nearly or entirely sold out when
-// the next sale begins. One more SKU never runs short.
+// Each sale of a campaign has two SKUs of its own, one with a long TTL and one with a short TTL. They are nearly or
+// entirely sold out when the next sale begins. One more SKU, plentifulSKU, never runs out.
 const (
 	saleDuration   = 30 * time.Second
 	saleStock      = 20
@@ -54,7 +55,7 @@ const (
 	plentifulStock = 10_000_000
 )
 
-// campaignStock is how many units of a SKU there are.
+// campaignStock returns the initial stock of a SKU.
 func campaignStock(sku string) int {
 	if sku == plentifulSKU {
 		return plentifulStock
@@ -62,49 +63,60 @@ func campaignStock(sku string) int {
 	return saleStock
 }
 
-// campaign runs clients that buy. They send each attempt to another node, some requests to
-// two nodes at once, and retry while the outcome is unknown. In the end the recorded
-// answers are checked against one correct stock.
+// campaign runs buyers against a cluster, through a series of sales. The buyers send each attempt to a different
+// node, send some requests to two nodes at once, and retry while the outcome is unknown. At the end, verify checks
+// that a correct inventory could have given the recorded responses.
 type campaign struct {
 	t                 *testing.T
 	seed              uint64
 	buyerCount        int
 	nodes             []*process
-	targets           []*process // that clients ask: the nodes, and routers if there are some
+	targets           []*process // receive the requests: the nodes and any routers
 	recorder          *checker.Recorder
-	onResponse        func(status int) // is told of each answer; may be nil
+	onResponse        func(status int) // is called for each response, unless it is nil
 	supportsShipments bool
-	completedCalls    atomic.Int64 // final answers
+	completedCalls    atomic.Int64 // calls that have finished, including their retries
 	stopping          atomic.Bool
-	stopped           chan struct{} // closed when it is over
+	stopped           chan struct{} // closed by stop
 	closeStopped      sync.Once
 	clients           sync.WaitGroup
-	currentSale       atomic.Int64 // the present one
+	currentSale       atomic.Int64
 
-	// requestGate is read-locked during each request. A test locks it to hold the clients back.
+	// requestGate is read-locked during each request. A test write-locks it to pause the clients.
 	requestGate sync.RWMutex
 
 	mu             sync.Mutex
-	lastResponseAt map[string]time.Time // reservations by when a client last had an answer about them
+	lastResponseAt map[string]time.Time // by reservation ID
 }
 
-// newCampaign creates the SKUs. Its cleanup stops the clients before the nodes. ships is false if one of these has
-// a version that does not know shipments and counts.
+// newCampaign creates the SKUs. Its cleanup function stops the clients before the nodes stop. supportsShipments
+// must be false if a node runs a version without shipments and inventory counts.
 func newCampaign(t *testing.T, seed uint64, nodes []*process, supportsShipments bool) *campaign {
 	t.Helper()
-	c := &campaign{t: t, seed: seed, buyerCount: campaignClients, nodes: nodes, targets: nodes, recorder: checker.NewRecorder(), lastResponseAt: map[string]time.Time{}, stopped: make(chan struct{}), supportsShipments: supportsShipments}
+	c := &campaign{
+		t:                 t,
+		seed:              seed,
+		buyerCount:        campaignClients,
+		nodes:             nodes,
+		targets:           nodes,
+		recorder:          checker.NewRecorder(),
+		lastResponseAt:    map[string]time.Time{},
+		stopped:           make(chan struct{}),
+		supportsShipments: supportsShipments,
+	}
 	t.Cleanup(c.stop)
-	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+plentifulSKU, "", map[string]any{"on_hand": plentifulStock, "default_ttl_seconds": 86_400})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+plentifulSKU, "",
+		map[string]any{"on_hand": plentifulStock, "default_ttl_seconds": 86_400})
 	c.openSale(0)
 	return c
 }
 
-// saleSKUs are those of a sale.
+// saleSKUs returns the names of the two SKUs of a sale.
 func saleSKUs(sale int64) (long, brief string) {
 	return fmt.Sprintf("long-%d", sale), fmt.Sprintf("brief-%d", sale)
 }
 
-// openSale begins a sale.
+// openSale creates the SKUs of a sale, and makes it the current sale.
 func (c *campaign) openSale(sale int64) {
 	long, brief := saleSKUs(sale)
 	for sku, ttl := range map[string]int{long: 86_400, brief: int(briefTTL.Seconds())} {
@@ -112,25 +124,25 @@ func (c *campaign) openSale(sale int64) {
 		resp, err := sendWithRetries(c.nodes, int(sale), 2*clitest.Timeout, func(p *process) (apitest.Response, error) {
 			return apitest.Call(http.MethodPut, p.Ops, "/v1/skus/"+sku, "", body)
 		})
-		// It exists if an earlier attempt with unknown outcome was applied.
+		// The SKU already exists if an attempt with an unknown outcome was applied.
 		if err != nil || resp.Status >= http.StatusBadRequest && !strings.Contains(string(resp.Body), "sku-exists") {
-			c.t.Errorf("make %s: %d %s %v", sku, resp.Status, resp.Body, err)
+			c.t.Errorf("creating %s returned %d %s (error %v), want success", sku, resp.Status, resp.Body, err)
 		}
 		if !c.supportsShipments {
 			continue
 		}
-		// Without this the SKU can't be counted.
+		// An inventory count requires an earlier shipment report.
 		resp, err = sendWithRetries(c.nodes, int(sale), 2*clitest.Timeout, func(p *process) (apitest.Response, error) {
 			return apitest.Call(http.MethodPost, p.Ops, "/v1/skus/"+sku+"/ship", "", map[string]any{"sold_before": "1999-12-31T00:00:00Z"})
 		})
 		if err != nil || resp.Status != http.StatusOK {
-			c.t.Errorf("ship %s: %d %s %v", sku, resp.Status, resp.Body, err)
+			c.t.Errorf("the shipment report for %s returned %d %s (error %v), want 200", sku, resp.Status, resp.Body, err)
 		}
 	}
 	c.currentSale.Store(sale)
 }
 
-// runSales begins one sale after the other.
+// runSales opens a new sale every saleDuration, until the campaign stops.
 func (c *campaign) runSales() {
 	next := time.NewTicker(saleDuration)
 	defer next.Stop()
@@ -166,15 +178,15 @@ func (c *campaign) stop() {
 	c.clients.Wait()
 }
 
-// campaignBuyer is one client.
+// campaignBuyer is one client of a campaign.
 type campaignBuyer struct {
 	campaign *campaign
 	number   int
 	rand     *rand.Rand
 }
 
-// placeOrder reserves, then confirms or cancels most reservations; some are extended or returned.
-// Most units come back, so that clients compete until the end of the sale.
+// placeOrder reserves units, and then confirms or cancels most reservations. It extends, ships or returns some.
+// Most units become available again, so that clients compete until the end of the sale.
 func (b *campaignBuyer) placeOrder(key string) {
 	long, brief := saleSKUs(b.campaign.currentSale.Load())
 	sku := []string{long, plentifulSKU, brief}[b.rand.IntN(3)]
@@ -194,7 +206,7 @@ func (b *campaignBuyer) placeOrder(key string) {
 		wait = briefTTL
 	}
 	if b.rand.IntN(8) == 0 {
-		wait *= 2 // to see it after it has expired
+		wait *= 2 // The next call can come after the original expiry.
 		b.extend(call, wait)
 	}
 	<-time.After(time.Duration(b.rand.Int64N(int64(wait) + 1)))
@@ -213,7 +225,7 @@ func (b *campaignBuyer) placeOrder(key string) {
 	}
 }
 
-// reserve sends a reservation, sometimes to two nodes at once.
+// reserve sends a reserve request, sometimes to two nodes at once.
 func (b *campaignBuyer) reserve(call checker.Call, body any) checker.Answer {
 	first, twice := b.rand.IntN(len(b.campaign.targets)), b.rand.IntN(10) == 0
 	var again sync.WaitGroup
@@ -225,8 +237,8 @@ func (b *campaignBuyer) reserve(call checker.Call, body any) checker.Answer {
 	return got
 }
 
-// sendWithRetries sends a request to one node after the other until it has a final answer. Each
-// attempt is a call in the history.
+// sendWithRetries sends a request to each target in turn until it has a final response. It records each attempt in
+// the operation history.
 func (c *campaign) sendWithRetries(first int, call checker.Call, path string, body any) (got checker.Answer) {
 	c.requestGate.RLock()
 	defer c.requestGate.RUnlock()
@@ -249,9 +261,9 @@ func (c *campaign) sendWithRetries(first int, call checker.Call, path string, bo
 		return resp, err
 	})
 	switch {
-	case got.Code == codeBelowReserved && err == nil: // a valid refusal
+	case got.Code == codeBelowReserved && err == nil: // This rejection is valid.
 	case err != nil || got.Outcome == checker.Refused || got.Outcome == checker.Unknown || got.Outcome == checker.Odd:
-		c.t.Errorf("client %d, %s of %s: %s %s %v", call.Client, call.Kind, call.Key, got.Outcome, got.Code, err)
+		c.t.Errorf("client %d: %s of %s had the unexpected outcome %s %s (error %v)", call.Client, call.Kind, call.Key, got.Outcome, got.Code, err)
 	case got.ID != "":
 		c.mu.Lock()
 		c.lastResponseAt[got.ID] = time.Now()
@@ -261,8 +273,8 @@ func (c *campaign) sendWithRetries(first int, call checker.Call, path string, bo
 	return got
 }
 
-// send sends one request. Without an answer the status is 0, or 503 if no connection was
-// made and so nothing was sent.
+// send sends one request. Without a response, the status is 0. If the connection failed, so that nothing was sent,
+// the status is 503.
 func (c *campaign) send(addr, path, key string, body any) (apitest.Response, error) {
 	resp, err := apitest.Call(http.MethodPost, addr, path, key, body)
 	if err == nil {
@@ -275,7 +287,7 @@ func (c *campaign) send(addr, path, key string, body any) (apitest.Response, err
 	return apitest.Response{}, err
 }
 
-// campaignRules are the limits that a history is checked with.
+// campaignRules returns the initial stock and the tolerances for checking an operation history.
 func campaignRules(calls []checker.Call) checker.Rules {
 	r := checker.Rules{
 		Stock: map[string]int{plentifulSKU: plentifulStock}, Slack: maxLogTimeLead, Late: maxLogTimeLag, Stale: maxRejectionStaleness,
@@ -288,8 +300,8 @@ func campaignRules(calls []checker.Call) checker.Rules {
 	return r
 }
 
-// verify checks the recorded answers against the final state of the cluster. healed has the
-// end of each fault.
+// verify checks the recorded responses against the final state of the cluster. The argument lists the times at
+// which faults ended. A call must have succeeded soon after each of them.
 func (c *campaign) verify(healed []time.Time) {
 	final := c.readFinalState()
 	calls := c.recorder.Calls()
@@ -300,7 +312,7 @@ func (c *campaign) verify(healed []time.Time) {
 		since[i] = c.recorder.Since(at)
 	}
 	for _, at := range checker.Progress(calls, since, progressTimeout) {
-		c.t.Errorf("nothing succeeded within %v after %v, when a fault had gone", progressTimeout, at)
+		c.t.Errorf("no call succeeded within %v of the end of the fault at %v", progressTimeout, at)
 	}
 	c.checkContention(calls)
 	c.checkCallCoverage(report)
@@ -309,39 +321,40 @@ func (c *campaign) verify(healed []time.Time) {
 	}
 }
 
-// checkContention fails a campaign without competition: sales that sold nothing, or served
-// everybody, test little.
+// checkContention fails the test unless the last third of the campaign has reservations, rejections and
+// cancellations. A sale that sells nothing, or serves every buyer, tests little.
 func (c *campaign) checkContention(calls []checker.Call) {
 	late := map[checker.Outcome]int{}
-	from := calls[len(calls)-1].Begin * 2 / 3 // by time: a node that starts refuses hundreds of calls a second
+	// The last third is measured in time, because a starting node rejects hundreds of calls per second.
+	from := calls[len(calls)-1].Begin * 2 / 3
 	for _, call := range calls {
 		if call.Begin > from && call.SKU != plentifulSKU {
 			late[call.Outcome]++
 		}
 	}
-	c.t.Logf("in the last third, without the SKU of which there is plenty: %v", late)
+	c.t.Logf("outcomes in the last third, without the plentiful SKU: %v", late)
 	if len(calls) < minCallsForContention {
-		c.t.Logf("only %d calls: this machine does much else", len(calls))
+		c.t.Logf("skipping the contention check: only %d calls were made, so the machine is busy", len(calls))
 		return
 	}
 	if late[checker.Held] == 0 || late[checker.Short] == 0 || late[checker.Canceled] == 0 {
-		c.t.Error("there was nothing to compete for until the end")
+		c.t.Error("the last third lacks reservations, rejections or cancellations, want clients to compete until the end")
 	}
 }
 
-// failOnViolations fails the test if there are violations.
+// failOnViolations logs a report, and fails the test if the report has violations.
 func failOnViolations(t *testing.T, report checker.Report) {
 	t.Helper()
 	t.Log(report)
 	for _, v := range report.Violations[:min(len(report.Violations), 20)] {
-		t.Errorf("%s", v)
+		t.Errorf("consistency violation: %s", v)
 	}
 }
 
-// readFinalState reads the final state of the cluster.
+// readFinalState reads the recent reservations and all stock levels, and checks that the replicas agree.
 func (c *campaign) readFinalState() checker.Final {
 	final := checker.Final{Status: map[string]checker.Outcome{}, Has: map[string]int{}, Taken: map[string]int{}, OnHand: map[string]int{}}
-	<-time.After(3 * briefTTL) // short holds have ended, extended ones too
+	<-time.After(3 * briefTTL) // Short reservations expire, including the extended ones.
 	final.At = c.recorder.Since(time.Now())
 	for id, at := range c.lastResponseAt {
 		if time.Since(at) > maxVerifiedAge {
@@ -351,7 +364,7 @@ func (c *campaign) readFinalState() checker.Final {
 			return apitest.Call(http.MethodGet, p.HTTP, "/v1/reservations/"+id, "", nil)
 		})
 		if err != nil {
-			c.t.Errorf("read %s: %v", id, err)
+			c.t.Errorf("reading the reservation %s failed: %v", id, err)
 		}
 		got := checker.ParseAnswer(checker.Read, resp.Status, resp.Body)
 		final.Status[id], final.Has[id] = got.Outcome, got.Has
@@ -369,12 +382,12 @@ func (c *campaign) readFinalState() checker.Final {
 	return final
 }
 
-// saveHistory writes the history of a failed campaign, and a drawing of the key of the first
-// violation.
+// saveHistory writes the operation history of a failed campaign to a file, and draws the calls of the key in the
+// first violation.
 func (c *campaign) saveHistory(calls []checker.Call, report checker.Report) {
 	name := filepath.Join(historyDir, fmt.Sprintf("history-%d.jsonl", c.seed))
 	err := writeFile(name, func(w io.Writer) error { return checker.Write(w, calls) })
-	c.t.Logf("the history is in %s (%v); again: %s=%s go test -count=1 -run '^TestKeptHistory$' -v ./tests/e2e", name, err, historyFileEnv, name)
+	c.t.Logf("saved the history in %s (error %v); to check it again: %s=%s go test -count=1 -run '^TestSavedHistory$' -v ./tests/e2e", name, err, historyFileEnv, name)
 	for _, v := range report.Violations {
 		if len(v.Calls) > 0 {
 			c.t.Log(drawKeyHistory(calls, v.Calls[0].Key))
@@ -383,7 +396,7 @@ func (c *campaign) saveHistory(calls []checker.Call, report checker.Report) {
 	}
 }
 
-// drawKeyHistory draws the calls of one key, and says where.
+// drawKeyHistory draws the calls of one idempotency key in an HTML file, and returns a message that names the file.
 func drawKeyHistory(calls []checker.Call, key string) string {
 	var keyCalls []checker.Call
 	for _, call := range calls {
@@ -407,12 +420,12 @@ func writeFile(name string, write func(io.Writer) error) error {
 	return errors.Join(write(f), f.Close())
 }
 
-// TestSavedHistory checks a kept history again, without the cluster's final state: after a
-// change of the checker, or to draw a key.
+// TestSavedHistory checks a saved operation history again, without the final state of the cluster. Use it after a
+// change to the checker, or to draw the calls of a key.
 func TestSavedHistory(t *testing.T) {
 	name := os.Getenv(historyFileEnv)
 	if name == "" {
-		name = "testdata/history.jsonl" // of a short run without faults
+		name = "testdata/history.jsonl" // a short run without faults
 	}
 	f, err := os.Open(name)
 	if err != nil {
@@ -421,7 +434,7 @@ func TestSavedHistory(t *testing.T) {
 	defer f.Close()
 	calls, err := checker.Parse(f)
 	if err != nil {
-		t.Fatalf("%s: %v", name, err)
+		t.Fatalf("parsing %s failed: %v", name, err)
 	}
 	report := checker.Check(calls, campaignRules(calls), nil)
 	failOnViolations(t, report)

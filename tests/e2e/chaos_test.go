@@ -13,19 +13,19 @@ import (
 )
 
 const (
-	defaultChaosMinutes = 0.5             // make chaos asks for more
-	maxFaultPause       = 2 * time.Second // between two faults, at most
+	defaultChaosMinutes = 0.5 // "make chaos" runs for longer.
+	maxFaultPause       = 2 * time.Second
 
-	// progressTimeout limits the time from the end of a fault until every shard works again.
+	// progressTimeout limits the time from the end of a fault until every shard makes progress again.
 	progressTimeout = 10 * time.Second
 
 	// The name does not start with STOCKADE_, because a node takes such variables for its settings.
 	chaosMinutesEnv = "CHAOS_MINUTES"
 )
 
-// TestChaos sells through three real processes while one, two or all of them are killed,
-// paused and restarted at random. Clients retry every request until its outcome is known.
-// In the end their answers must match the state of the cluster, to the unit.
+// TestChaos runs a campaign against three real nodes, while one, two or all of them are killed, paused or restarted
+// at random. Clients retry every request until its outcome is known. At the end, their responses must match the
+// state of the cluster exactly.
 func TestChaos(t *testing.T) {
 	seed, duration := chaosSettings(t)
 	nodes := sharedNodes(t)
@@ -38,38 +38,38 @@ func chaosSettings(t *testing.T) (seed uint64, duration time.Duration) {
 	t.Helper()
 	seed = chooseSeed(t)
 	minutes := numberFromEnv(t, chaosMinutesEnv, defaultChaosMinutes)
-	t.Logf("again: %s=%d %s=%v go test -count=1 -run '^%s$' ./tests/e2e", testseed.Env, seed, chaosMinutesEnv, minutes, t.Name())
+	t.Logf("to repeat: %s=%d %s=%v go test -count=1 -run '^%s$' ./tests/e2e", testseed.Env, seed, chaosMinutesEnv, minutes, t.Name())
 	return seed, time.Duration(minutes * float64(time.Minute))
 }
 
-// chaosTest is one run. Faults are made by one goroutine.
+// chaosTest is one run of a campaign with faults. A single goroutine injects the faults.
 type chaosTest struct {
 	t             *testing.T
 	seed          uint64
 	nodes         []*process
 	campaign      *campaign
-	healedAt      []time.Time // when each fault had gone
+	healedAt      []time.Time // when each fault ended
 	shardProgress shardProgressTracker
 }
 
-// run makes one fault after the other.
+// run starts the campaign, injects one fault after another for the given duration, and stops the campaign.
 func (c *chaosTest) run(duration time.Duration) {
 	c.campaign.start()
 	r := rand.New(rand.NewPCG(c.seed, 0))
 	faults := map[string]int{}
 	var longest time.Duration
 	for end := time.Now().Add(duration); time.Now().Before(end) && !c.t.Failed(); {
-		_, _ = c.shardProgress.readApplied(c.nodes) // commands applied so far do not count as progress
+		_, _ = c.shardProgress.readApplied(c.nodes) // Commands that were applied earlier do not count as progress.
 		faults[c.injectProcessFault(r)]++
 		longest = max(longest, c.waitForProgress(progressTimeout))
 		<-time.After(time.Duration(r.Int64N(int64(maxFaultPause))))
 	}
 	c.campaign.stop()
-	c.t.Logf("%d answers that stand; faults: %v; longest from the end of a fault until every shard worked: %v",
+	c.t.Logf("%d completed calls; faults: %v; longest time from the end of a fault to progress in every shard: %v",
 		c.campaign.completedCalls.Load(), faults, longest)
 }
 
-// injectProcessFault makes a random fault, ends it, and returns its name.
+// injectProcessFault pauses, terminates or kills random nodes, brings them back, and returns the name of the fault.
 func (c *chaosTest) injectProcessFault(r *rand.Rand) string {
 	victims := make([]*process, 0, len(c.nodes))
 	for _, i := range r.Perm(len(c.nodes))[:1+r.IntN(len(c.nodes))] {
@@ -85,7 +85,7 @@ func (c *chaosTest) injectProcessFault(r *rand.Rand) string {
 		c.signalAll(victims, syscall.SIGTERM)
 		for _, p := range victims {
 			if code := p.wait(c.t); code != 0 {
-				c.t.Errorf("%s ended with %d", p.id, code)
+				c.t.Errorf("%s exited with code %d after SIGTERM, want 0", p.id, code)
 			}
 		}
 		startAll(c.t, victims)
@@ -106,8 +106,8 @@ func (c *chaosTest) signalAll(victims []*process, s syscall.Signal) {
 	}
 }
 
-// waitForProgress waits until a request succeeds and every shard has applied commands. No node may
-// have stopped itself.
+// waitForProgress waits until a call completes and every shard has applied commands, and returns how long that
+// took. It fails the test if a node has exited.
 func (c *chaosTest) waitForProgress(limit time.Duration) time.Duration {
 	c.t.Helper()
 	began := time.Now()
@@ -117,7 +117,7 @@ func (c *chaosTest) waitForProgress(limit time.Duration) time.Duration {
 	await.Eventually(c.t, "operations succeed in every shard", limit, func() error {
 		for _, p := range c.nodes {
 			if !p.isRunning() {
-				c.t.Fatalf("%s ended itself:\n%s", p.id, p.logTail())
+				c.t.Fatalf("%s exited unexpectedly:\n%s", p.id, p.logTail())
 			}
 		}
 		err := c.shardProgress.checkProgress(c.nodes)
@@ -129,8 +129,7 @@ func (c *chaosTest) waitForProgress(limit time.Duration) time.Duration {
 	return time.Since(began)
 }
 
-// verify kills all nodes once more, and checks the clients' answers against the state of
-// the cluster.
+// verify kills and restarts all nodes, and checks the clients' responses against the state of the cluster.
 func (c *chaosTest) verify() {
 	for _, p := range c.nodes {
 		p.kill(c.t)

@@ -27,7 +27,8 @@ import (
 // clientsDir is the directory of the client libraries.
 const clientsDir = "../../router/client"
 
-// clientRunners make calls with the clients: with packages that are installed in an empty folder, but for Go.
+// clientRunners has a function for each client library that makes the given calls and returns their outcomes.
+// Except for Go, each library is installed from its package into an empty directory.
 var clientRunners = map[string]func(*testing.T, []conformanceCall) []callOutcome{
 	"go":         runGoClient,
 	"typescript": packagedClientRunner("npm install --no-audit --no-fund $PACKAGES/stockade-npm-*.tgz", "node run.mjs"),
@@ -39,14 +40,16 @@ var clientRunners = map[string]func(*testing.T, []conformanceCall) []callOutcome
 
 const installPython = "python3 -m venv python && python/bin/pip install --quiet --no-index $PACKAGES/stockade-*.whl"
 
-// readmeSamples are the programs in the README of a client, by the word that begins them there.
+// readmeSamples says how to run the sample programs in each client's README. The field word is the language of
+// their code blocks.
 var readmeSamples = map[string]struct{ word, file, run string }{
 	"typescript": {word: "js", file: "sample.mjs", run: "node sample.mjs"},
 	"python":     {word: "python", file: "sample.py", run: "python/bin/python sample.py"},
 	"php":        {word: "php", file: "sample.php", run: "php sample.php"},
 }
 
-// packagedClientRunner installs a package of a client, runs the samples of its README, and has it make calls.
+// packagedClientRunner returns a runner that installs a client's package, runs the samples in its README, and
+// passes the calls to the given program.
 func packagedClientRunner(install, program string) func(*testing.T, []conformanceCall) []callOutcome {
 	return func(t *testing.T, calls []conformanceCall) (outcomes []callOutcome) {
 		needClients(t)
@@ -62,38 +65,45 @@ func packagedClientRunner(install, program string) func(*testing.T, []conformanc
 		}
 		out := f.run(program, input)
 		if err := json.Unmarshal(out, &outcomes); err != nil {
-			t.Fatalf("%s prints %s", program, out)
+			t.Fatalf("%s printed %s, want a JSON list of outcomes", program, out)
 		}
 		return outcomes
 	}
 }
 
-// shellDir is where somebody uses a client.
+// shellDir runs shell commands in a directory, with additional environment variables.
 type shellDir struct {
 	t   *testing.T
 	dir string
 	env []string
 }
 
-// run gives what a command prints.
+// run runs a shell command with the given input, and returns its standard output. It fails the test if the command
+// fails.
 func (f *shellDir) run(command string, input []byte) []byte {
 	f.t.Helper()
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(f.t.Context(), "sh", "-ec", command)
-	cmd.Dir, cmd.Env, cmd.Stdin, cmd.Stderr = f.dir, append(os.Environ(), f.env...), bytes.NewReader(input), &stderr
+	cmd.Dir = f.dir
+	cmd.Env = append(os.Environ(), f.env...)
+	cmd.Stdin = bytes.NewReader(input)
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		f.t.Fatalf("%s: %v\n%s%s", command, err, out, &stderr)
+		f.t.Fatalf("the command %s failed: %v\n%s%s", command, err, out, &stderr)
 	}
 	return out
 }
 
+// runReadmeSamples runs the sample programs in a client's README against the shared cluster, and checks their output.
 func (f *shellDir) runReadmeSamples(language string) {
 	s, ok := readmeSamples[language]
 	if !ok {
 		return
 	}
-	node, sku, order := shared.nodes[0], "demo-"+language, "order-of-"+language
+	node := shared.nodes[0]
+	sku := "demo-" + language
+	order := "order-of-" + language
 	apitest.MustCall(f.t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 10})
 	output := ""
 	for i, text := range strings.Split(testfile.Read(f.t, filepath.Join(clientsDir, language, "README.md")), "```"+s.word+"\n") {
@@ -108,11 +118,11 @@ func (f *shellDir) runReadmeSamples(language string) {
 		output += string(f.run(s.run, nil))
 	}
 	if !regexp.MustCompile("^confirmed\n" + order + "-checkout-1 is confirmed\nreservation\\..*\n$").MatchString(output) {
-		f.t.Errorf("the samples print %s", output)
+		f.t.Errorf("the README samples printed %s, want a confirmation, its status and one event", output)
 	}
 }
 
-// needClients skips a test where a language of the clients is missing.
+// needClients skips the test unless the tools for all client languages are installed.
 func needClients(t *testing.T) {
 	t.Helper()
 	for _, tool := range []string{"npm", "python3", "php", "composer"} {
@@ -122,7 +132,8 @@ func needClients(t *testing.T) {
 	}
 }
 
-// clientPackages packs the clients as a release does, once.
+// clientPackages builds the client packages as a release does, and returns their directory. It builds them only
+// once.
 func clientPackages(t *testing.T) string {
 	t.Helper()
 	needClients(t)
@@ -136,7 +147,7 @@ func clientPackages(t *testing.T) string {
 	return dir
 }
 
-// runGoClient makes calls with the Go client.
+// runGoClient makes the calls with the Go client.
 func runGoClient(t *testing.T, calls []conformanceCall) (outcomes []callOutcome) {
 	id := ""
 	for _, call := range calls {
@@ -162,8 +173,9 @@ func runGoClient(t *testing.T, calls []conformanceCall) (outcomes []callOutcome)
 	return outcomes
 }
 
-var errUnsupportedCall = errors.New("the Go client does not have this")
+var errUnsupportedCall = errors.New("the Go client does not support this call")
 
+// callGoClient makes one call with the Go client. *id holds the ID of the latest reservation, which replaces "$id".
 func callGoClient(t *testing.T, call *conformanceCall, id *string) (response any, err error) {
 	c, err := client.New(client.Config{Nodes: call.Nodes, FixedNodes: true, Timeout: time.Duration(call.Seconds * float64(time.Second))})
 	if err != nil {
@@ -199,7 +211,7 @@ func callGoClient(t *testing.T, call *conformanceCall, id *string) (response any
 	case "reserve":
 		r, err = reserveConcurrently(t, c, call.Concurrent, args.Key, args.ReserveRequest)
 	case "confirm":
-		revision, _ := strconv.ParseInt(strings.Trim(args.IfMatch, `"`), 10, 64) // 0: any
+		revision, _ := strconv.ParseInt(strings.Trim(args.IfMatch, `"`), 10, 64) // Revision 0 matches any revision.
 		r, err = c.ConfirmRevision(t.Context(), args.ID, revision, args.Lines...)
 	case "cancel_key":
 		r, err = c.CancelKey(t.Context(), args.IdempotencyKey, args.BuyerID)
@@ -217,7 +229,8 @@ func callGoClient(t *testing.T, call *conformanceCall, id *string) (response any
 		r, err = c.Reservation(t.Context(), args.ID)
 	case "sign_webhook":
 		secret := client.NewWebhookSecret()
-		header, _ := client.SignWebhook(secret, []byte(args.Reference)) // else it is refused
+		// WebhookEvent rejects the header if signing failed.
+		header, _ := client.SignWebhook(secret, []byte(args.Reference))
 		return client.WebhookEvent(secret, header, []byte(args.Reference))
 	case "availability":
 		return c.StrongAvailability(t.Context(), args.SKU)
@@ -271,7 +284,7 @@ print(next(stockade.Stockade(os.environ["NODE"]).watch())["cursor"], end="")
 	}
 }
 
-// callGoStockClient makes a call at the ops port.
+// callGoStockClient makes a call on the admin port with the Go client.
 func callGoStockClient(t *testing.T, call *conformanceCall, sku string, argsJSON []byte) (any, error) {
 	s, err := client.NewStock(client.Config{Nodes: call.Nodes, Timeout: time.Duration(call.Seconds * float64(time.Second))})
 	if err != nil {
@@ -310,7 +323,8 @@ func decodeJSON[T any](t *testing.T, text []byte) (value T) {
 	return value
 }
 
-// eventSubjects are what the first events of a SKU are about. The Go client gets those of all.
+// eventSubjects returns the SKU name or reservation ID of the first limit events about a SKU. It filters the events
+// itself, because the Go client receives those of all SKUs.
 func eventSubjects(t *testing.T, c *client.Client, after, sku string, limit int) (all []string, err error) {
 	for e, err := range c.Watch(t.Context(), after) {
 		switch {
@@ -330,7 +344,8 @@ func eventSubjects(t *testing.T, c *client.Client, after, sku string, limit int)
 	return all, nil
 }
 
-// toGenericJSON is a value as other languages have it.
+// toGenericJSON converts a value to the maps and slices that decoding its JSON yields, as the other clients report
+// it.
 func toGenericJSON(t *testing.T, value any) (plain any) {
 	t.Helper()
 	text, err := json.Marshal(value)

@@ -19,11 +19,12 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// Some faults no setting makes: a disk that is slow or hangs, a clock that is wrong in one of several processes on a
-// machine, and a fault of the program itself. These are written into the memory of processes that a test has started, as
-// debuggers do. The code is for amd64.
+// No setting can cause a slow or hung disk, a wrong clock in just one process of a machine, or a bug in the
+// program. The tests inject these faults by patching the memory of processes that they have started, as a debugger
+// does. The machine code is for amd64.
 
-// patchCode replaces code of a process while that stands still. What it returns puts the old code back.
+// patchCode pauses a process and overwrites its code at an address. The returned function restores the original
+// code.
 func patchCode(t *testing.T, p *process, address uint64, code []byte) (undo func()) {
 	t.Helper()
 	p.signal(t, syscall.SIGSTOP)
@@ -42,7 +43,7 @@ func patchCode(t *testing.T, p *process, address uint64, code []byte) (undo func
 	return func() { patchCode(t, p, address, before) }
 }
 
-// jumpInstruction is the code that goes on somewhere else.
+// jumpInstruction returns the machine code for a jump from one address to another.
 func jumpInstruction(from, to uint64) []byte {
 	const length = 5
 	return binary.LittleEndian.AppendUint32([]byte{0xe9}, uint32(to-from-length))
@@ -62,8 +63,8 @@ func buildBinaryWithFaults(t *testing.T) string {
 	return path
 }
 
-// redirectFunction makes a process call the function named fault, from testdata/faults.go, in place of the function original.
-// The process must run a binary from buildBinaryWithFaults. The returned function undoes the change.
+// redirectFunction makes a process call the function named fault, from testdata/faults.go, in place of the function
+// original. The process must run a binary from buildBinaryWithFaults. The returned function undoes the change.
 func redirectFunction(t *testing.T, p *process, original any, fault string) (undo func()) {
 	t.Helper()
 	from := functionAddress(t, p.program, runtime.FuncForPC(reflect.ValueOf(original).Pointer()).Name())
@@ -90,16 +91,17 @@ func functionAddress(t *testing.T, path, name string) uint64 {
 	return symbols[i].Value
 }
 
-// advanceClock has a process see another wall clock than all others on this machine, until what it returns is called.
+// advanceClock sets the wall clock of one process ahead by the given number of seconds. The returned function
+// undoes the change.
 func advanceClock(t *testing.T, p *process, seconds int32) (undo func()) {
 	t.Helper()
-	const wall, unused = "__vdso_clock_gettime", "__vdso_clock_getres" // Go calls only the first
+	const wall, unused = "__vdso_clock_gettime", "__vdso_clock_getres" // Go calls only the first function.
 	base, offsets := findVDSOSymbols(t, p, wall, unused)
 	skewed := []byte{
 		0xb8, 0xe4, 0, 0, 0, // mov eax, 228: clock_gettime
 		0x0f, 0x05, // syscall
 		0x85, 0xff, // test edi, edi
-		0x75, 0x07, // jne to the end: it is not the wall clock
+		0x75, 0x07, // jne to ret, unless this is the wall clock
 		0x48, 0x81, 0x06, 0, 0, 0, 0, // add qword [rsi], seconds
 		0xc3, // ret
 	}
@@ -108,7 +110,8 @@ func advanceClock(t *testing.T, p *process, seconds int32) (undo func()) {
 	return patchCode(t, p, base+offsets[wall], jumpInstruction(offsets[wall], offsets[unused]))
 }
 
-// findVDSOSymbols tells where a process has the functions that the kernel gives it, and where in there some of them are.
+// findVDSOSymbols returns the address of the vDSO in a process, and the offsets of its symbols. It fails the test
+// if one of the named symbols is missing.
 func findVDSOSymbols(t *testing.T, p *process, names ...string) (base uint64, offsets map[string]uint64) {
 	t.Helper()
 	vdsoRange := func(pid string) (from, to uint64) {
@@ -142,7 +145,7 @@ func findVDSOSymbols(t *testing.T, p *process, names ...string) (base uint64, of
 	}
 	for _, name := range names {
 		if offsets[name] == 0 {
-			t.Fatalf("the kernel gives no %s (%v)", name, err)
+			t.Fatalf("the vDSO has no symbol %s (error %v)", name, err)
 		}
 	}
 	base, _ = vdsoRange(fmt.Sprint(p.cmd.Process.Pid))

@@ -21,27 +21,28 @@ import (
 	"stockade/router/api"
 )
 
-// conformanceCase is something that all clients must do alike, from router/client/conformance. Its SKU begins
-// with 100 units.
+// conformanceCase is a case from router/client/conformance, which all clients must handle in the same way. Its SKU
+// starts with 100 units.
 type conformanceCase struct {
 	Case  string
-	Port  string // ops; "": data
-	Left  int64  // units for sale at the end
+	Port  string // "ops" for the admin port, or empty for the data port
+	Left  int64  // available units at the end
 	Calls []conformanceCall
 	sku   string
 }
 
-// conformanceCall is a call, and what it must lead to: what is not said of an answer doesn't matter.
+// conformanceCall is a call with its expected outcome. Fields that the expectation omits are not compared.
 type conformanceCall struct {
-	Call     string   `json:"call"`
-	Port     string   `json:"port"` // if not that of the case
-	With     any      `json:"with"`
-	Take     int      `json:"take"`     // so many events, each about something else
-	Seconds  float64  `json:"seconds"`  // the client's timeout
-	Nodes    []string `json:"nodes"`    // gone, frozen, proxy, second proxy or without http; for the client their addresses
+	Call    string  `json:"call"`
+	Port    string  `json:"port"` // overrides the port of the case
+	With    any     `json:"with"`
+	Take    int     `json:"take"`    // the number of events to read, with distinct subjects
+	Seconds float64 `json:"seconds"` // the client's timeout
+	// Nodes lists "gone", "frozen", "proxy", "second proxy" or "without http". prepare replaces each by an address.
+	Nodes    []string `json:"nodes"`
 	Faults   []string `json:"faults"`   // see faultyProxy
-	Times    int      `json:"times"`    // how many such calls there are
-	Requests int      `json:"requests"` // that it must send; 0: any number
+	Times    int      `json:"times"`    // how often the call is repeated
+	Requests int      `json:"requests"` // the expected number of requests, or 0 for any
 	Response any      `json:"answer"`
 	Error    any      `json:"error"`
 
@@ -49,19 +50,20 @@ type conformanceCall struct {
 	// error, or the first response if all copies succeed. Zero means a single call.
 	Concurrent int `json:"concurrent"`
 
-	proxy           *faultyProxy
-	unreachableAddr string // the only node, which refuses connections: the error must name it
+	proxy *faultyProxy
+	// unreachableAddr is set if the client's only node is unreachable. The error must name that address.
+	unreachableAddr string
 }
 
-// callOutcome is what came of a call.
+// callOutcome is the response or the error of a call.
 type callOutcome struct {
 	Response    any  `json:"answer,omitempty"`
 	Error       any  `json:"error,omitempty"`
-	Unsupported bool `json:"-"` // the client does not have it
+	Unsupported bool `json:"-"` // The client does not support the call.
 }
 
-// TestClientConformance has all clients do the same, on a cluster whose requests and answers are lost, doubled and
-// refused on the way, and whose leader is killed.
+// TestClientConformance runs the same cases with every client. A proxy loses, duplicates and rejects requests and
+// responses, and kills a leader.
 func TestClientConformance(t *testing.T) {
 	nodes := sharedNodes(t)
 	for name, run := range clientRunners {
@@ -70,13 +72,13 @@ func TestClientConformance(t *testing.T) {
 			c := &conformanceRun{t: t, nodes: nodes, hook: captureWebhook(t, nodes[0])}
 			c.prepare(name)
 			outcomes := run(t, c.allCalls())
-			startAll(t, nodes) // but for what was killed
+			startAll(t, nodes) // A case may have killed a node.
 			c.checkOutcomes(outcomes)
 		})
 	}
 }
 
-// conformanceRun is a run of all cases by one client.
+// conformanceRun is a run of all cases with one client.
 type conformanceRun struct {
 	t     *testing.T
 	nodes []*process
@@ -84,7 +86,7 @@ type conformanceRun struct {
 	cases []conformanceCase
 }
 
-// prepare makes the SKUs of the cases, and the proxies of their calls.
+// prepare loads the cases, creates their SKUs, and starts a proxy for each call.
 func (c *conformanceRun) prepare(client string) {
 	if err := json.Unmarshal([]byte(testfile.Read(c.t, filepath.Join(clientsDir, "conformance/cases.json"))), &c.cases); err != nil {
 		c.t.Fatal(err)
@@ -127,8 +129,8 @@ func (c *conformanceRun) prepare(client string) {
 	}
 }
 
-// unreachableNode is the address of a node that refuses connections. The port is taken until the test ends: a proxy could
-// get one that was only closed.
+// unreachableNode returns an address on which connections fail. The port stays bound until the test ends, because a
+// proxy could otherwise be assigned the same port.
 func unreachableNode(t *testing.T) string {
 	s, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {
@@ -155,7 +157,7 @@ func frozenNode(t *testing.T) string {
 	return "http://" + listener.Addr().String()
 }
 
-// expandCall copies a call with the names of its SKU and key, and what is usual.
+// expandCall returns a copy of a call in which $sku and $key are replaced and the defaults are filled in.
 func (c *conformanceRun) expandCall(call conformanceCall, sku string) (expanded conformanceCall) {
 	text, err := json.Marshal(call)
 	if err == nil {
@@ -184,7 +186,7 @@ func (c *conformanceRun) allCalls() (all []conformanceCall) {
 func (c *conformanceRun) checkOutcomes(outcomes []callOutcome) {
 	const leftTimeout = 5 * time.Second // Units are not available while they are in transit between shards.
 	if want := len(c.allCalls()); len(outcomes) != want {
-		c.t.Fatalf("%d outcomes of %d calls", len(outcomes), want)
+		c.t.Fatalf("the client reported %d outcomes, want %d", len(outcomes), want)
 	}
 	for _, testCase := range c.cases {
 		missing := false
@@ -198,7 +200,7 @@ func (c *conformanceRun) checkOutcomes(outcomes []callOutcome) {
 				call.Response = expectDistinct(got.Response, call.Take)
 			}
 			if !containsJSON(got.Response, call.Response) || !containsJSON(got.Error, call.Error) {
-				c.t.Errorf("%s: %s %v: %v, want %v", testCase.Case, call.Call, call.With, got, callOutcome{Response: call.Response, Error: call.Error})
+				c.t.Errorf("%s: %s %v had the outcome %v, want %v", testCase.Case, call.Call, call.With, got, callOutcome{Response: call.Response, Error: call.Error})
 			}
 			if !strings.Contains(fmt.Sprint(got.Error), call.unreachableAddr) {
 				c.t.Errorf("%s: %s: the error does not name the node %s: %v", testCase.Case, call.Call, call.unreachableAddr, got.Error)
@@ -216,12 +218,13 @@ func (c *conformanceRun) checkOutcomes(outcomes []callOutcome) {
 			return nil
 		})
 		if err != nil {
-			c.t.Errorf("%s: %v", testCase.Case, err)
+			c.t.Errorf("%s: the final stock is wrong: %v", testCase.Case, err)
 		}
 	}
 }
 
-// expectDistinct gives a list if it has so many different values.
+// expectDistinct returns list if it consists of want distinct values. Otherwise it returns a description of the
+// expectation, which matches no response.
 func expectDistinct(list any, want int) any {
 	values, _ := list.([]any)
 	seen := make(map[any]bool)
@@ -229,12 +232,12 @@ func expectDistinct(list any, want int) any {
 		seen[value] = true
 	}
 	if len(seen) != want || len(values) != want {
-		return fmt.Sprintf("%d different ones", want)
+		return fmt.Sprintf("%d distinct values", want)
 	}
 	return list
 }
 
-// containsJSON reports whether a JSON value has all that is wanted.
+// containsJSON reports whether got matches want. Objects in got may have additional fields.
 func containsJSON(got, want any) bool {
 	switch want := want.(type) {
 	case map[string]any:

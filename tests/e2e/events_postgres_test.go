@@ -20,7 +20,7 @@ import (
 	"stockade/router/api"
 )
 
-// exec runs statements as the administrator of a database.
+// exec runs SQL statements in a database as the superuser.
 func (p *postgres) exec(t *testing.T, database, sql string) {
 	t.Helper()
 	db, err := pgx.Connect(t.Context(), p.urlFor("postgres", database))
@@ -29,16 +29,16 @@ func (p *postgres) exec(t *testing.T, database, sql string) {
 		db.Close(t.Context())
 	}
 	if err != nil {
-		t.Fatalf("%s: %v", sql, err)
+		t.Fatalf("executing %s failed: %v", sql, err)
 	}
 }
 
-// urlFor is the URL of a database.
+// urlFor returns the URL for connecting to a database with a role.
 func (p *postgres) urlFor(role, database string) string {
 	return fmt.Sprintf("postgres:///%s?user=%s&host=%s", database, role, p.dir)
 }
 
-// queryValue is what a query has in a database.
+// queryValue returns the single value that a query selects.
 func queryValue[T any](t *testing.T, url, sql string) (value T) {
 	t.Helper()
 	db, err := pgx.Connect(t.Context(), url)
@@ -47,12 +47,12 @@ func queryValue[T any](t *testing.T, url, sql string) (value T) {
 	}
 	defer db.Close(t.Context())
 	if err := db.QueryRow(t.Context(), sql).Scan(&value); err != nil {
-		t.Fatalf("%s: %v", sql, err)
+		t.Fatalf("the query %s failed: %v", sql, err)
 	}
 	return value
 }
 
-// writeReservationEvent brings a reservation of a buyer to tables.
+// writeReservationEvent writes an event about a reservation of the given buyer to a sink.
 func writeReservationEvent(to *sink.Postgres, buyer string) error {
 	_, err := to.Write(context.Background(), []api.Event{{ID: "0-1-0", Type: api.EventReserved, Data: api.EventData{
 		Reservation: &api.Reservation{ID: "r1", Status: api.StatusReserved, BuyerID: buyer},
@@ -60,17 +60,17 @@ func writeReservationEvent(to *sink.Postgres, buyer string) error {
 	return err
 }
 
-// ownsAllReservations has all reservations.
+// ownsAllReservations implements sink.Postgres.Owns for a cluster that owns every reservation.
 func ownsAllReservations(context.Context, string) (bool, error) { return true, nil }
 
-// TestPostgresSinkOnRealDatabases brings events to real databases that are not as the administrator of a test would
-// set them up.
+// TestPostgresSinkOnRealDatabases writes events to a real PostgreSQL server, including databases with unusual
+// encodings, permissions and connection poolers.
 func TestPostgresSinkOnRealDatabases(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
 	db := startPostgres(t)
-	await.Eventually(t, "PostgreSQL answers", clitest.Timeout, func() error {
+	await.Eventually(t, "PostgreSQL accepts connections", clitest.Timeout, func() error {
 		c, err := pgx.Connect(t.Context(), db.url)
 		if err == nil {
 			err = c.Close(t.Context())
@@ -87,17 +87,17 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 		return s
 	}
 
-	t.Run("who waits keeps no snapshot", func(t *testing.T) {
+	t.Run("a standby sink holds no snapshot", func(t *testing.T) {
 		first, second := open(t, db.url), &sink.Postgres{URL: db.url, Timeout: clitest.Timeout, Owns: ownsAllReservations}
 		defer second.Close()
 		if _, err := second.Open(t.Context()); err == nil {
-			t.Fatal("two processes fill the same tables")
+			t.Fatal("a second sink opened the same tables, want an error")
 		}
 		if n := queryValue[int](t, db.url, `SELECT count(*) FROM pg_stat_activity WHERE backend_xmin IS NOT NULL AND pid <> pg_backend_pid()`); n != 0 {
-			t.Errorf("%d connections keep a snapshot", n)
+			t.Errorf("%d connections hold a snapshot, want none", n)
 		}
 		first.Close()
-		await.Eventually(t, "the second one follows", clitest.Timeout, func() error {
+		await.Eventually(t, "the second sink takes over", clitest.Timeout, func() error {
 			_, err := second.Open(t.Context())
 			return err
 		})
@@ -110,10 +110,14 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 			t.Fatal(err)
 		}
 		first.Close()
-		other := sink.Postgres{URL: db.urlFor("postgres", "earlier"), Timeout: clitest.Timeout, Owns: func(_ context.Context, id string) (bool, error) { return id != "r1", nil }}
+		other := sink.Postgres{
+			URL:     db.urlFor("postgres", "earlier"),
+			Timeout: clitest.Timeout,
+			Owns:    func(_ context.Context, id string) (bool, error) { return id != "r1", nil },
+		}
 		defer other.Close()
 		if _, err := other.Open(t.Context()); err == nil || !strings.Contains(err.Error(), "another cluster") || !strings.Contains(err.Error(), "search_path") {
-			t.Errorf("got %v", err)
+			t.Errorf("Open returned %v, want an error that mentions another cluster and search_path", err)
 		}
 	})
 
@@ -124,29 +128,31 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 			t.Fatal(err)
 		}
 		if buyer := queryValue[string](t, db.urlFor("postgres", "old")+"&client_encoding=UTF8", `SELECT buyer_id FROM stockade_reservations`); buyer != "?ukasz Gänger" {
-			t.Errorf("the buyer is %q", buyer)
+			t.Errorf("the buyer is %q, want \"?ukasz Gänger\"", buyer)
 		}
 		if _, err := s.Write(t.Context(), []api.Event{{ID: "0-2-0", Type: api.EventBuyerErased, Data: api.EventData{BuyerID: "Łukasz Gänger"}}}, "c2"); err != nil {
 			t.Fatal(err)
 		}
 		if buyer := queryValue[string](t, db.urlFor("postgres", "old"), `SELECT buyer_id FROM stockade_reservations`); buyer != "" {
-			t.Errorf("the buyer who was erased is %q", buyer)
+			t.Errorf("the erased buyer is %q, want an empty string", buyer)
 		}
 		var events []api.Event
 		for i, sku := range []string{"KOŁO-2", "KOŚO-2"} {
 			events = append(events,
 				api.Event{ID: fmt.Sprint("0-3-", i), Type: api.EventSKUCreated, Data: api.EventData{SKU: &api.SKUSummary{SKU: sku, OnHand: 1, Policy: api.Policy{LimitGroup: sku}}}},
-				api.Event{ID: fmt.Sprint("0-4-", i), Type: api.EventConfirmed, Data: api.EventData{Reservation: &api.Reservation{ID: fmt.Sprint("p", i), Status: api.StatusConfirmed, Lines: []api.Line{{SKU: sku, Quantity: 1}}}}})
+				api.Event{ID: fmt.Sprint("0-4-", i), Type: api.EventConfirmed, Data: api.EventData{Reservation: &api.Reservation{
+					ID: fmt.Sprint("p", i), Status: api.StatusConfirmed, Lines: []api.Line{{SKU: sku, Quantity: 1}},
+				}}})
 		}
 		if _, err := s.Write(t.Context(), events, "c3"); err != nil {
 			t.Fatal(err)
 		}
 		if skus := queryValue[string](t, db.urlFor("postgres", "old"), `SELECT string_agg(sku, ' ' ORDER BY sku) FROM stockade_skus JOIN stockade_lines USING (sku)`); skus != "KO<U+0141>O-2 KO<U+015A>O-2" {
-			t.Errorf("the SKUs are %q", skus)
+			t.Errorf("the SKUs are %q, want both with escaped code points", skus)
 		}
 	})
 
-	t.Run("a role that makes no tables", func(t *testing.T) {
+	t.Run("a role that cannot create tables", func(t *testing.T) {
 		db.exec(t, "postgres", `CREATE DATABASE strict`)
 		open(t, db.urlFor("postgres", "strict")).Close()
 		db.exec(t, "strict", `CREATE ROLE shop LOGIN;
@@ -194,14 +200,14 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 		emit(api.EventSKUShipped, 2*day, stock(8, -2))
 		emit(api.EventReturned, 2*day, order(1, 2))
 		flush()
-		emit(api.EventReservation, 3*day, order(0, 3)) // some events were missed
+		emit(api.EventReservation, 3*day, order(0, 3)) // Some events were missed.
 		emit(api.EventSKU, 3*day, stock(9, 0))
 		emit(api.EventReservation, 3*day, order(0, 3))
 		flush()
 		const want = "1 created 10, 1 returned 1, 1 sold 3, 2 returned 1, 2 shipped -2, 3 present 1, 3 returned 1"
 		if got := queryValue[string](t, db.urlFor("postgres", "moves"), `SELECT string_agg(line, ', ' ORDER BY line) FROM (
 			SELECT extract(epoch FROM at)::bigint / 86400 || ' ' || type || ' ' || quantity AS line FROM stockade_movements) x`); got != want {
-			t.Errorf("the movements are\n%s, not\n%s", got, want)
+			t.Errorf("the movements are\n%s, want\n%s", got, want)
 		}
 	})
 
@@ -220,7 +226,7 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 		}
 		if got := queryValue[string](t, db.urlFor("postgres", "ahead"), `SELECT string_agg(concat_ws(' ', id, buyer_id, extract(epoch FROM ready_at)::int), ', ' ORDER BY id)
 			FROM stockade_preorders JOIN stockade_reservations ON id = reservation`); got != "r2 ann 7, r3 ann" {
-			t.Errorf("the pre-orders are %s", got)
+			t.Errorf("the pre-orders are %s, want r2 ann 7, r3 ann", got)
 		}
 	})
 
@@ -232,10 +238,10 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 			return api.Event{ID: event, Type: api.EventExchanged, Data: api.EventData{Receipt: r}}
 		}
 		sold := &api.Reservation{ID: "r1", Status: api.StatusConfirmed, BuyerID: "ann", Lines: []api.Line{{SKU: "s", Quantity: 2}}}
-		undo := &api.Reservation{ID: "r1", Status: api.StatusConfirmed, Lines: []api.Line{{SKU: "m", Quantity: 1}}}
+		returned := &api.Reservation{ID: "r1", Status: api.StatusConfirmed, Lines: []api.Line{{SKU: "m", Quantity: 1}}}
 		for _, events := range [][]api.Event{
 			{{ID: "1", Type: api.EventConfirmed, Data: api.EventData{Reservation: sold}}, exchanged("2", "r1", 1, 1)},
-			{exchanged("3", "r1", 0, 3), {ID: "4", Type: api.EventReturnedLate, Data: api.EventData{Reservation: undo}}, exchanged("5", "older", 1, 1)},
+			{exchanged("3", "r1", 0, 3), {ID: "4", Type: api.EventReturnedLate, Data: api.EventData{Reservation: returned}}, exchanged("5", "older", 1, 1)},
 		} {
 			if _, err := s.Write(t.Context(), events, "c"); err != nil {
 				t.Fatal(err)
@@ -244,7 +250,7 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 		const want = "r1 m 2, r1 s 0; 1 sold s 2, 2 sold m 1, 2 returned s 1, 3 sold m 2, 3 returned s 1, 4 returned m 1"
 		if got := queryValue[string](t, db.urlFor("postgres", "sizes"), `SELECT (SELECT string_agg(concat_ws(' ', reservation, sku, quantity), ', ' ORDER BY sku) FROM stockade_lines)
 			|| '; ' || (SELECT string_agg(concat_ws(' ', event, type, sku, quantity), ', ' ORDER BY event, sku) FROM stockade_movements)`); got != want {
-			t.Errorf("the tables have\n%s, not\n%s", got, want)
+			t.Errorf("the tables have\n%s, want\n%s", got, want)
 		}
 	})
 
@@ -287,7 +293,7 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 		}
 		defer func() { _ = syscall.Kill(pid, syscall.SIGCONT) }()
 		if err := writeReservationEvent(s, "b"); err == nil {
-			t.Error("a server wrote that had stopped")
+			t.Error("a write to a paused server succeeded, want a timeout")
 		}
 	})
 
@@ -300,13 +306,13 @@ postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default
 		targets := func(database string) string {
 			return fmt.Sprintf("postgres:///%s?user=postgres&host=%s", database, pooler)
 		}
-		await.Eventually(t, "PgBouncer answers, and the lock is free", clitest.Timeout, func() error {
+		await.Eventually(t, "PgBouncer accepts connections, and the lock is free", clitest.Timeout, func() error {
 			s := &sink.Postgres{URL: targets("session"), Timeout: clitest.Timeout, Owns: ownsAllReservations}
 			defer s.Close()
 			_, err := s.Open(t.Context())
 			return err
 		})
-		await.Eventually(t, "what lends connections is refused", clitest.Timeout, func() error {
+		await.Eventually(t, "the sink rejects transaction pooling", clitest.Timeout, func() error {
 			s := &sink.Postgres{URL: targets("lends"), Timeout: clitest.Timeout, Owns: ownsAllReservations}
 			defer s.Close()
 			if _, err := s.Open(t.Context()); err == nil || err.Error() != "PgBouncer must use pool_mode = session for this database" {
@@ -314,7 +320,7 @@ postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default
 			}
 			return nil
 		})
-		// Of two servers the first can only be read, as a standby.
+		// The first of the two servers is read-only, like a standby.
 		s := open(t, fmt.Sprintf("postgres:///postgres?user=postgres&host=%s,%s", pooler, db.dir))
 		if err := writeReservationEvent(s, "b"); err != nil {
 			t.Error(err)
@@ -322,7 +328,7 @@ postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default
 	})
 }
 
-// startPooler runs PgBouncer before the server, with a socket in the folder pooler.
+// startPooler runs PgBouncer in front of the server, with its socket in the subdirectory "pooler".
 func (p *postgres) startPooler(t *testing.T, databases string) {
 	t.Helper()
 	program, err := exec.LookPath("pgbouncer")

@@ -27,21 +27,21 @@ import (
 	"stockade/router/client"
 )
 
-// postgres is a server of the test's own, which can be killed.
+// postgres is a PostgreSQL server that belongs to one test, which may kill it.
 type postgres struct {
 	dir, bin, url string
-	credential    *syscall.Credential // it does not run as root
+	credential    *syscall.Credential // set if the test runs as root, which the server must not
 	cmd           *exec.Cmd
 }
 
-// startPostgres makes a database in a temporary directory. Without PostgreSQL the test is skipped.
+// startPostgres starts a server in a temporary directory. It skips the test if PostgreSQL is not installed.
 func startPostgres(t *testing.T) *postgres {
 	t.Helper()
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")
 	if len(found) == 0 {
 		t.Skip("no PostgreSQL: make deps installs it")
 	}
-	dir, err := os.MkdirTemp("/tmp", "pg-*") // sockets have short names, and its user must reach it
+	dir, err := os.MkdirTemp("/tmp", "pg-*") // The socket path must be short, and reachable by the server's user.
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func startPostgres(t *testing.T) *postgres {
 		}
 	}
 	if out, err := p.command("initdb", "-D", dir+"/data", "-U", "postgres", "-A", "trust", "--no-sync").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("initdb failed: %v: %s", err, out)
 	}
 	p.start(t)
 	t.Cleanup(p.kill)
@@ -76,21 +76,22 @@ func (p *postgres) command(name string, args ...string) *exec.Cmd {
 func (p *postgres) start(t *testing.T) {
 	t.Helper()
 	p.cmd = p.command("postgres", "-D", p.dir+"/data", "-k", p.dir, "-c", "listen_addresses=")
-	p.cmd.Stderr = t.Output() // a pipe that all its processes hold: kill waits for the last one
+	// All server processes inherit this pipe, so kill waits for the last of them.
+	p.cmd.Stderr = t.Output()
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// kill ends the server at once, and returns when its children have seen it too: as long as one of
-// them has the shared memory, a new server refuses to start.
+// kill kills the server, and waits until its child processes have exited too. A new server cannot start while one
+// of them still has the shared memory.
 func (p *postgres) kill() {
 	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
 	_ = p.cmd.Wait()
 }
 
-// TestPostgresTablesMatchCluster sells while the sink, PostgreSQL and a leader are killed. Afterwards the
-// tables have what the cluster answers, row by row.
+// TestPostgresTablesMatchCluster sells units while the event sink, PostgreSQL and a node are killed. Afterward,
+// every row in the tables must match the cluster.
 func TestPostgresTablesMatchCluster(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
@@ -108,7 +109,7 @@ func TestPostgresTablesMatchCluster(t *testing.T) {
 		}
 		return cmd
 	}
-	sink, spare := startSink(), startSink() // one works, the other one follows
+	sink, spare := startSink(), startSink() // One sink is active, and the other is a standby.
 	defer func() { _, _ = spare.Process.Kill(), spare.Wait() }()
 
 	const sku, units = "events-sale", 3000
@@ -155,7 +156,8 @@ func TestPostgresTablesMatchCluster(t *testing.T) {
 	await.Eventually(t, "the tables equal the cluster", clitest.Timeout, func() error { return db.compareTables(t.Context(), want, sku, int64(units+7-shipped)) })
 }
 
-// placeOrder makes a reservation, and ends it in one of several ways.
+// placeOrder creates a reservation and returns its ID. Depending on n, it confirms, ships, cancels or returns the
+// reservation, or leaves it open.
 func placeOrder(t *testing.T, shop *client.Client, sku string, n int) string {
 	ctx := context.Background()
 	r, err := shop.Reserve(ctx, client.NewKey(), api.ReserveRequest{SKU: sku, Quantity: 1, BuyerID: "b" + strconv.Itoa(n), Reference: "a\x00b"})
@@ -181,14 +183,16 @@ func placeOrder(t *testing.T, shop *client.Client, sku string, n int) string {
 	return r.ID
 }
 
-// reservationJSON is a reservation as text.
+// reservationJSON returns a reservation as JSON, for comparison. It replaces NUL bytes in r.Reference, as the sink
+// does.
 func reservationJSON(r *api.Reservation) string {
 	r.Reference = strings.ReplaceAll(r.Reference, "\x00", "\uFFFD")
 	text, _ := json.Marshal(r)
 	return string(text)
 }
 
-// compareTables reads the tables.
+// compareTables returns an error unless the tables contain exactly the reservations in want, and the given on-hand
+// level.
 func (p *postgres) compareTables(ctx context.Context, want map[string]string, sku string, onHand int64) error {
 	db, err := pgx.Connect(ctx, p.url)
 	if err != nil {
@@ -197,15 +201,15 @@ func (p *postgres) compareTables(ctx context.Context, want map[string]string, sk
 	defer db.Close(ctx)
 	var counted int64
 	if err := db.QueryRow(ctx, `SELECT on_hand FROM stockade_skus WHERE sku = $1`, sku).Scan(&counted); err != nil || counted != onHand {
-		return errors.Join(err, fmt.Errorf("%d units, not %d", counted, onHand))
+		return errors.Join(err, fmt.Errorf("the table has %d units on hand, want %d", counted, onHand))
 	}
-	// The movements add up to what is on hand, and to what is sold.
+	// The stock movements must add up to the on-hand level, and to the units sold.
 	var moved, sold int64
 	if err := db.QueryRow(ctx, `SELECT coalesce(sum(quantity) FILTER (WHERE reservation IS NULL), 0),
 		coalesce(sum(CASE type WHEN 'sold' THEN quantity WHEN 'returned' THEN -quantity END), 0) -
 		(SELECT sum(quantity) FROM stockade_lines l JOIN stockade_reservations r ON r.id = l.reservation WHERE l.sku = $1 AND status = 'confirmed')
 		FROM stockade_movements WHERE sku = $1`, sku).Scan(&moved, &sold); err != nil || moved != onHand || sold != 0 {
-		return errors.Join(err, fmt.Errorf("the movements have %d units, not %d, and %d too many were sold", moved, onHand, sold))
+		return errors.Join(err, fmt.Errorf("the movements add up to %d units, want %d; they have %d more sold units than the reservations", moved, onHand, sold))
 	}
 	rows, err := db.Query(ctx, `SELECT r.id, status, buyer_id, reference, created_at, expires_at, ended_at, quantity, shipped, returned
 		FROM stockade_reservations r JOIN stockade_lines l ON l.reservation = r.id WHERE l.sku = $1`, sku)
@@ -215,13 +219,17 @@ func (p *postgres) compareTables(ctx context.Context, want map[string]string, sk
 	defer rows.Close()
 	seen := 0
 	for rows.Next() {
-		r, line, shipped, returned := api.Reservation{}, api.Line{SKU: sku}, api.Line{SKU: sku}, api.Line{SKU: sku}
+		var r api.Reservation
+		line := api.Line{SKU: sku}
+		shipped, returned := line, line
 		var created, expires time.Time
 		var ended *time.Time
 		if err := rows.Scan(&r.ID, &r.Status, &r.BuyerID, &r.Reference, &created, &expires, &ended, &line.Quantity, &shipped.Quantity, &returned.Quantity); err != nil {
 			return err
 		}
-		r.Lines, r.CreatedAt, r.ExpiresAt = []api.Line{line}, api.TimeOf(created), api.TimeOf(expires)
+		r.Lines = []api.Line{line}
+		r.CreatedAt = api.TimeOf(created)
+		r.ExpiresAt = api.TimeOf(expires)
 		if ended != nil {
 			r.EndedAt = api.TimeOf(*ended)
 		}
@@ -232,17 +240,17 @@ func (p *postgres) compareTables(ctx context.Context, want map[string]string, sk
 			r.Returned = []api.Line{returned}
 		}
 		if has := reservationJSON(&r); has != want[r.ID] {
-			return fmt.Errorf("the table has %s\nthe cluster %s", has, want[r.ID])
+			return fmt.Errorf("the table has %s\nthe cluster has %s", has, want[r.ID])
 		}
 		seen++
 	}
 	if seen != len(want) {
-		return fmt.Errorf("%d rows, not %d", seen, len(want))
+		return fmt.Errorf("the table has %d rows, want %d", seen, len(want))
 	}
 	return rows.Err()
 }
 
-// TestEventsCommandPrintsEvents: a person sees what happens, as lines.
+// TestEventsCommandPrintsEvents checks that "stockade events" prints events as lines of JSON.
 func TestEventsCommandPrintsEvents(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
@@ -270,8 +278,8 @@ func TestEventsCommandPrintsEvents(t *testing.T) {
 			types = append(types, e.Type)
 		}
 	}
-	slices.Sort(types) // they may be of two shards, and may have happened before it began
+	slices.Sort(types) // The events can come from two shards, and can predate the command.
 	if !strings.HasPrefix(string(types[0]), "reservation.") || !strings.HasPrefix(string(types[1]), "sku.") {
-		t.Errorf("it showed %v", types)
+		t.Errorf("the command printed the event types %v, want one reservation event and one SKU event", types)
 	}
 }

@@ -18,20 +18,19 @@ import (
 
 const (
 	failoverKillsEnv = "FAILOVER_KILLS"
-	// Number of routers without a node to send requests through; 0: through the nodes.
+	// failoverRoutersEnv sets the number of standalone routers that receive the requests. By default, the nodes do.
 	failoverRoutersEnv = "FAILOVER_ROUTERS"
-	sharedShardCount   = 6                    // the default
+	sharedShardCount   = 6                    // the default number of shards
 	openLoopInterval   = 2 * time.Millisecond // between two requests
-	failoverWindow     = 3 * time.Second      // before a kill, and after it
+	failoverWindow     = 3 * time.Second      // the measured time before and after a kill
 
-	// electionTime is the time after which the shards of a dead node have new leaders.
+	// electionTime is the time after which the shards of a killed node have new leaders.
 	electionTime = 2 * time.Second
 )
 
-// TestFailover kills leaders under a steady load. It shows how long their shards sell
-// nothing, what the other shards sell meanwhile, and the latencies while a node is dead. It
-// only asserts that everything is sold exactly once: the times mean something on an idle
-// machine only.
+// TestFailover kills leaders under a steady load. It reports how long their shards are unavailable, the throughput
+// of the other shards meanwhile, and the latencies while a node is down. It asserts only that each request reserves
+// exactly one unit, because the times are meaningful only on an idle machine.
 func TestFailover(t *testing.T) {
 	kills := int(numberFromEnvOrSkip(t, failoverKillsEnv, "failover"))
 	nodes, targets := failoverCluster(t)
@@ -43,7 +42,7 @@ func TestFailover(t *testing.T) {
 	}
 	sold := l.stop()
 	if got := reconcileStock(t, nodes[0].addresses, "failover"); int(got.Reserved) != len(sold) {
-		t.Errorf("%d reservations; %+v", len(sold), got)
+		t.Errorf("clients created %d reservations, want as many reserved units in %+v", len(sold), got)
 	}
 	t.Log(failoverTable(sold, killed))
 	for _, k := range killed {
@@ -52,11 +51,11 @@ func TestFailover(t *testing.T) {
 		}
 	}
 	for _, p := range l.stalls {
-		t.Logf("the machine stood from %v to %v", p.from.Round(time.Millisecond), p.to.Round(time.Millisecond))
+		t.Logf("the load generator stalled from %v to %v", p.from.Round(time.Millisecond), p.to.Round(time.Millisecond))
 	}
 }
 
-// failoverCluster starts the nodes, and the processes that requests go through.
+// failoverCluster starts the cluster. It returns the nodes, and the processes that receive the requests.
 func failoverCluster(t *testing.T) (nodes, targets []*process) {
 	t.Helper()
 	nodes = sharedNodes(t)
@@ -69,18 +68,17 @@ func failoverCluster(t *testing.T) (nodes, targets []*process) {
 	return nodes, targets
 }
 
-// purchase is a request that succeeded. Times are relative to the start of the load.
+// purchase is a successful reserve request. Its times are relative to the start of the load.
 type purchase struct {
 	shard              int
 	startedAt, endedAt time.Duration
 }
 
-// openLoop sends requests at a steady pace, answered or not, so that an outage does not
-// hide latencies.
+// openLoop sends requests at a fixed rate without waiting for responses, so that an outage does not hide latencies.
 type openLoop struct {
 	t        *testing.T
 	nodes    []*process
-	targets  []*process // targets of the requests
+	targets  []*process // receive the requests
 	began    time.Time
 	stopping chan struct{}
 	pacer    sync.WaitGroup
@@ -88,15 +86,15 @@ type openLoop struct {
 
 	mu               sync.Mutex
 	sold             []purchase
-	failuresByStatus map[int]int // answers that were no success, by status; 0: none came
+	failuresByStatus map[int]int // Status 0 means that no response arrived.
 	stalls           []loadStall
 }
 
-// loadStall is a time in which this machine did not run the load: measurements around it say
-// nothing about the cluster.
+// loadStall is a period in which this machine did not run the load generator. Measurements around it say nothing
+// about the cluster.
 type loadStall struct{ from, to time.Duration }
 
-// minLoadStall is the shortest delay of the load that is recorded as a pause.
+// minLoadStall is the shortest delay of the load generator that is recorded as a stall.
 const minLoadStall = 100 * time.Millisecond
 
 func newOpenLoop(t *testing.T, nodes, targets []*process) *openLoop {
@@ -124,7 +122,7 @@ func newOpenLoop(t *testing.T, nodes, targets []*process) *openLoop {
 	return l
 }
 
-// reserve reserves a unit, trying one process after the other.
+// reserve reserves one unit, and retries on each target in turn.
 func (l *openLoop) reserve(n int) {
 	begun := time.Since(l.began)
 	resp, err := sendWithRetries(l.targets, n, clitest.Timeout, func(p *process) (apitest.Response, error) {
@@ -139,7 +137,7 @@ func (l *openLoop) reserve(n int) {
 	})
 	match := reservationIDPattern.FindSubmatch(resp.Body)
 	if err != nil || resp.Status != http.StatusCreated || match == nil {
-		l.t.Errorf("request %d: %v %d %s", n, err, resp.Status, resp.Body)
+		l.t.Errorf("request %d returned error %v and status %d, want 201 with an ID: %s", n, err, resp.Status, resp.Body)
 		return
 	}
 	l.mu.Lock()
@@ -147,7 +145,7 @@ func (l *openLoop) reserve(n int) {
 	l.sold = append(l.sold, purchase{shard: shardOfID(string(match[1])), startedAt: begun, endedAt: time.Since(l.began)})
 }
 
-// stop waits for all answers.
+// stop ends the load, waits for all responses, and returns the successful requests.
 func (l *openLoop) stop() []purchase {
 	close(l.stopping)
 	l.pacer.Wait()
@@ -155,7 +153,8 @@ func (l *openLoop) stop() []purchase {
 	return l.sold
 }
 
-// shardOfID is the shard that gave an id: its first 16 bits, five to a character.
+// shardOfID returns the shard that issued a reservation ID. It is in the first 16 bits, and each character has 5
+// bits.
 func shardOfID(id string) (shard int) {
 	const alphabet = "0123456789abcdefghjkmnpqrstvwxyz"
 	for _, c := range strings.ToLower(strings.TrimPrefix(id, "r-")[:4]) {
@@ -164,7 +163,7 @@ func shardOfID(id string) (shard int) {
 	return shard >> 4
 }
 
-// leaderKill describes one kill.
+// leaderKill records when a leader was killed.
 type leaderKill struct {
 	at        time.Duration
 	ledShards []int // shards that the killed node led
@@ -185,11 +184,11 @@ func (l *openLoop) killLeader(shard int) leaderKill {
 	<-time.After(electionTime + failoverWindow)
 	victim.start(l.t)
 	victim.waitUntilReady(l.t)
-	<-time.After(electionTime) // its replicas catch up
+	<-time.After(electionTime) // The replicas of the node catch up.
 	return k
 }
 
-// waitForLeaders are the leaders of all shards, as a node knows them.
+// waitForLeaders waits until every shard has a leader, and returns the leaders' node IDs by shard.
 func (l *openLoop) waitForLeaders() []string {
 	var leaders []string
 	await.Eventually(l.t, "all shards have leaders", clitest.Timeout, func() error {
@@ -198,7 +197,7 @@ func (l *openLoop) waitForLeaders() []string {
 		leaders = make([]string, sharedShardCount)
 		for _, s := range view.Shards {
 			if s.Leader == nil {
-				return fmt.Errorf("shard %d has none", s.Shard)
+				return fmt.Errorf("shard %d has no leader", s.Shard)
 			}
 			leaders[s.Shard] = *s.Leader
 		}
@@ -207,11 +206,11 @@ func (l *openLoop) waitForLeaders() []string {
 	return leaders
 }
 
-// failoverGoal is how soon a shard should sell again.
+// failoverGoal is how soon after a kill a shard should serve requests again.
 const failoverGoal = 1500 * time.Millisecond
 
-// describeSlowFailover describes each shard around a kill after which one sold nothing for too long: the
-// longest time without a success, and when it began.
+// describeSlowFailover describes the longest gap between successful requests of each shard around the kill. It
+// returns an empty string if all failovers met failoverGoal.
 func (k leaderKill) describeSlowFailover(sold []purchase) string {
 	late := false
 	for _, s := range k.ledShards {
@@ -220,9 +219,10 @@ func (k leaderKill) describeSlowFailover(sold []purchase) string {
 	if !late {
 		return ""
 	}
-	text := fmt.Sprintf("it led %v;", k.ledShards)
+	text := fmt.Sprintf("the node led the shards %v;", k.ledShards)
 	for s := range sharedShardCount {
-		last, from, longest := k.at-failoverWindow, time.Duration(0), time.Duration(0)
+		last := k.at - failoverWindow
+		var from, longest time.Duration
 		in := endedBetween(sold, last, k.at+2*failoverWindow, func(p purchase) bool { return p.shard == s })
 		slices.SortFunc(in, func(a, b purchase) int { return cmp.Compare(a.endedAt, b.endedAt) })
 		for _, p := range in {
@@ -231,7 +231,7 @@ func (k leaderKill) describeSlowFailover(sold []purchase) string {
 			}
 			last = p.endedAt
 		}
-		text += fmt.Sprintf(" shard %d nothing for %v from %v on;", s, longest.Round(time.Millisecond), (from - k.at).Round(time.Millisecond))
+		text += fmt.Sprintf(" shard %d had no success for %v, starting at %v;", s, longest.Round(time.Millisecond), (from - k.at).Round(time.Millisecond))
 	}
 	return text
 }
@@ -255,7 +255,7 @@ func failoverTable(sold []purchase, kills []leaderKill) string {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d kills of a leader at %.0f requests/s\n", len(kills), 1/openLoopInterval.Seconds())
-	fmt.Fprintf(&b, "%-58s %6s %8s %8s %8s %8s\n", "", "count", "least", "median", "p99", "most")
+	fmt.Fprintf(&b, "%-58s %6s %8s %8s %8s %8s\n", "", "count", "min", "median", "p99", "max")
 	for _, row := range []struct {
 		name   string
 		values []float64
@@ -276,7 +276,7 @@ func failoverTable(sold []purchase, kills []leaderKill) string {
 	return b.String()
 }
 
-// timeUntilSuccess is the time from a moment to the first success of a later request.
+// timeUntilSuccess returns the time from at until the first success of a later request on a shard.
 func timeUntilSuccess(sold []purchase, shard int, at time.Duration) time.Duration {
 	first := time.Duration(-1)
 	for _, p := range sold {
@@ -305,7 +305,7 @@ func startedBetween(sold []purchase, from, to time.Duration) (in []purchase) {
 	return in
 }
 
-// latencies are in seconds.
+// latencies returns the duration of each request in seconds.
 func latencies(sold []purchase) []float64 {
 	took := make([]float64, len(sold))
 	for i, p := range sold {

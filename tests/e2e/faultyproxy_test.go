@@ -27,19 +27,19 @@ import (
 	"stockade/router/api"
 )
 
-// faultyProxy is before the nodes, and does the next of its faults to each request. When none is left, requests
-// get through.
+// faultyProxy is a proxy in front of the nodes that applies the next of its faults to each request. When no fault is
+// left, it forwards requests unchanged. The faults are:
 //
-//	drop    the request is lost
-//	lose    it gets there, and the answer is lost
-//	late N  the same, and the proxy answers with this status in its own words, as Envoy does with 503
-//	twice   it gets there twice
-//	cut     the answer ends after its first line
-//	kill    the leader of shard 0 is killed first, if that was not done yet
-//	503     this answer comes instead, by a node or by another proxy; "503 for 2" has Retry-After
-//	200 B   the request is lost, and the response has status 200 and the body B
-//	slow    the request is delayed by slowRequestDelay
-//	again   the fault before this one, for ever
+//	drop    The request is lost.
+//	lose    The request arrives, and the response is lost.
+//	late N  The request arrives, and the proxy returns its own error with status N, as Envoy does with 503.
+//	twice   The request arrives twice.
+//	cut     The response ends after its first line.
+//	kill    The leader of shard 0 is killed first, unless a node is already down.
+//	503     The request is lost, and a node's or proxy's error with this status returns. "503 for 2" adds Retry-After.
+//	200 B   The request is lost, and the response has status 200 and the body B.
+//	slow    The request is delayed by slowRequestDelay.
+//	again   The previous fault repeats indefinitely.
 type faultyProxy struct {
 	*httptest.Server
 	t     *testing.T
@@ -49,7 +49,7 @@ type faultyProxy struct {
 	mu           sync.Mutex
 	requests     int
 	faults       []string
-	randomFaults []string // what happens when none is left
+	randomFaults []string // chosen from at random once faults is empty
 }
 
 // slowRequestDelay is longer than a client needs to detect an unresponsive node.
@@ -62,14 +62,14 @@ func newFaultyProxy(t *testing.T, nodes []*process, ops bool, faults []string) *
 	return p
 }
 
-// requestCount is how many requests came.
+// requestCount returns the number of requests that have arrived.
 func (p *faultyProxy) requestCount() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.requests
 }
 
-// injectRandomly has one of n requests meet one of these faults from now on.
+// injectRandomly applies one of the given faults to one in n requests, on average.
 func (p *faultyProxy) injectRandomly(n int, faults ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -98,7 +98,7 @@ func (p *faultyProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
-		panic(http.ErrAbortHandler) // the client has left
+		panic(http.ErrAbortHandler) // The client has disconnected.
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	switch fault := p.nextFault(); fault {
@@ -135,7 +135,7 @@ func (p *faultyProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// forward sends a request on to a node that runs.
+// forward sends a request to the first running node.
 func (p *faultyProxy) forward(w http.ResponseWriter, r *http.Request) {
 	at := p.runningNodes()[0].HTTP
 	if p.admin {
@@ -177,7 +177,8 @@ func (p *faultyProxy) killLeader() {
 	}
 }
 
-// writeErrorResponse answers with "STATUS" or "STATUS for SECONDS": nodes with a problem, and proxies in their own way.
+// writeErrorResponse writes the error for a fault of the form "STATUS" or "STATUS for SECONDS". The body is a
+// node's problem document, unless byProxy is true or nodes do not use the status.
 func writeErrorResponse(w http.ResponseWriter, fault string, byProxy bool) {
 	status, seconds, waits := strings.Cut(fault, " for ")
 	if waits {
@@ -192,13 +193,13 @@ func writeErrorResponse(w http.ResponseWriter, fault string, byProxy bool) {
 	}
 	var number int
 	if _, err := fmt.Sscan(status, &number); err != nil {
-		panic(fmt.Sprintf("there is no fault %q", fault))
+		panic(fmt.Sprintf("unknown fault %q", fault))
 	}
 	w.WriteHeader(number)
 	_, _ = io.WriteString(w, body)
 }
 
-// firstLineWriter ends the connection after the first line of an answer.
+// firstLineWriter closes the connection after the first line of a response.
 type firstLineWriter struct{ http.ResponseWriter }
 
 // Write implements io.Writer.
@@ -207,12 +208,12 @@ func (l *firstLineWriter) Write(text []byte) (int, error) {
 	if !whole {
 		return l.ResponseWriter.Write(text)
 	}
-	_, _ = l.ResponseWriter.Write(append(first, '\n')) // the client may have left
+	_, _ = l.ResponseWriter.Write(append(first, '\n')) // The client may have disconnected.
 	_ = http.NewResponseController(l.ResponseWriter).Flush()
 	panic(http.ErrAbortHandler)
 }
 
-// Unwrap tells the proxy how to flush.
+// Unwrap lets http.ResponseController flush the underlying writer.
 func (l *firstLineWriter) Unwrap() http.ResponseWriter { return l.ResponseWriter }
 
 // webhook is a request that "stockade events" posted.
@@ -222,7 +223,7 @@ type webhook struct {
 	Body    string            `json:"body"`
 }
 
-// captureWebhook has the command post an event to this test.
+// captureWebhook runs "stockade events" against a local server, and returns the first webhook that it posts.
 func captureWebhook(t *testing.T, node *process) *webhook {
 	t.Helper()
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/hook-"+strings.ToLower(filepath.Base(t.Name())), "", map[string]any{"on_hand": 1})
@@ -259,10 +260,12 @@ func captureWebhook(t *testing.T, node *process) *webhook {
 	return nil
 }
 
-// variant is what a client is given to verify.
+// variant returns a copy of the webhook for a client to verify. The kind, from the conformance cases, selects how
+// the copy is altered.
 func (h *webhook) variant(kind string) *webhook {
 	changed := *h
-	if secret, forged := strings.CutPrefix(kind, "forged "); forged { // by somebody who hopes that the shop has set none
+	// A forger signs with an empty key, in case the shop has no secret.
+	if secret, forged := strings.CutPrefix(kind, "forged "); forged {
 		_, changed.Secret, _ = strings.Cut(secret, "for ")
 		changed.sign(time.Now(), nil)
 		return &changed
@@ -280,7 +283,7 @@ func (h *webhook) variant(kind string) *webhook {
 	return &changed
 }
 
-// sign has the webhook be of another time, signed with a key.
+// sign replaces the timestamp of the webhook, and signs it with the given key.
 func (h *webhook) sign(at time.Time, key []byte) {
 	id, seconds := h.Headers["Webhook-Id"], fmt.Sprint(at.Unix())
 	mac := hmac.New(sha256.New, key)

@@ -322,20 +322,22 @@ func expectCount(got, want int64) error {
 	return nil
 }
 
-// TestHAProxy sells through HAProxy, with the configuration that users get, and two
-// routers with certificates. First a router is stopped as in an upgrade: no request fails, and
-// one that waits is answered. Then one and a node are killed and come back: clients that keep
-// the contract see no failure.
+// TestHAProxy sends reservations through HAProxy, with the shipped configuration, to two routers with TLS. It first
+// restarts a router gracefully, as in an upgrade. No request may fail, and waiting requests must get a response. It
+// then kills and restarts a router and a node. Clients that retry correctly must see no failure.
 func TestHAProxy(t *testing.T) {
 	if _, err := exec.LookPath("haproxy"); err != nil {
 		t.Skip("haproxy is not installed: make deps installs it")
 	}
-	nodes, at, dir := sharedNodes(t), clitest.LoopbackPrefix(), filepath.Join(t.TempDir(), "certs")
+	nodes := sharedNodes(t)
+	at := clitest.LoopbackPrefix()
+	dir := filepath.Join(t.TempDir(), "certs")
 	var routers []*process
 	for _, n := range []string{"1", "2"} {
 		runCommand(t, "certs", "make", dir, "--router", "r"+n+"="+at+n).Expect(t, clitest.ExitOK)
 		routers = append(routers, startRouter(t, "r"+n, "--join", nodes[0].Gossip, "--http", at+n+":8400", "--ops", at+n+":8401",
-			"--certs", filepath.Join(dir, "r"+n), "--accept-plain", "--gossip-key-file", "")) // the nodes have no certificates
+			// The nodes have no certificates.
+			"--certs", filepath.Join(dir, "r"+n), "--accept-plain", "--gossip-key-file", ""))
 	}
 	front := startHAProxy(t, at+"3", filepath.Join(dir, "ca.crt"), routers)
 	for sku, units := range map[string]int{"haproxy": 1_000_000, "haproxy-none": 0} {
@@ -343,11 +345,11 @@ func TestHAProxy(t *testing.T) {
 	}
 	sold := reserveWithoutRetries(t, front, "haproxy", func() {
 		var waiting sync.WaitGroup
-		for range 4 { // some of them at the router that stops
+		for range 4 { // Some of these requests wait at the router that restarts.
 			waiting.Go(func() {
 				a, err := apitest.Call(http.MethodPost, front, "/v1/reservations", "", map[string]any{"sku": "haproxy-none", "quantity": 1, "wait_ms": 7000})
-				if err != nil || !bytes.Contains(a.Body, []byte(`"code":`)) { // HAProxy's own answers have none
-					t.Errorf("a request that waits for units: %d %s, %v", a.Status, a.Body, err)
+				if err != nil || !bytes.Contains(a.Body, []byte(`"code":`)) { // HAProxy's own errors have no code.
+					t.Errorf("a waiting request returned %d %s (error %v), want an error from a router", a.Status, a.Body, err)
 				}
 			})
 		}
@@ -363,12 +365,12 @@ func TestHAProxy(t *testing.T) {
 		}
 	})
 	if got := reconcileStock(t, nodes[1].addresses, "haproxy"); got.Reserved != sold {
-		t.Errorf("%d were sold; %+v", sold, got.Sums)
+		t.Errorf("clients reserved %d units, want as many reserved units in %+v", sold, got.Sums)
 	}
 }
 
-// startHAProxy starts HAProxy on a host, with the repository's configuration and two routers, and gives where it sells.
-// The optional edits are pairs of old and new text for the configuration.
+// startHAProxy starts HAProxy on a host, with the repository's configuration and two routers. It returns the
+// address of the frontend. The optional edits are pairs of old and new text for the configuration.
 func startHAProxy(t *testing.T, host, authority string, routers []*process, edits ...string) (front string) {
 	t.Helper()
 	front = host + ":8480"
@@ -377,7 +379,7 @@ func startHAProxy(t *testing.T, host, authority string, routers []*process, edit
 	config := addresses.Replace(testfile.Read(t, "../../deploy/haproxy/haproxy.cfg"))
 	path := testfile.Write(t, "haproxy.cfg", strings.NewReplacer(edits...).Replace(config))
 	if out, err := exec.Command("haproxy", "-c", "-q", "-f", path).CombinedOutput(); err != nil {
-		t.Fatalf("haproxy -c: %v\n%s", err, out)
+		t.Fatalf("haproxy -c rejected the configuration: %v\n%s", err, out)
 	}
 	startServer(t, exec.Command("haproxy", "-db", "-f", path), front, "/v1/nodes")
 	return front

@@ -16,8 +16,8 @@ import (
 	"stockade/router/client"
 )
 
-// reserveWithoutRetries reserves single units until meanwhile returns, and gives how many. No request is sent
-// twice, and none may fail.
+// reserveWithoutRetries reserves single units until during returns, and returns their number. It never retries a
+// request, and every request must succeed.
 func reserveWithoutRetries(t *testing.T, addr, sku string, during func()) int64 {
 	t.Helper()
 	var sold atomic.Int64
@@ -31,9 +31,10 @@ func reserveWithoutRetries(t *testing.T, addr, sku string, during func()) int64 
 					return
 				case <-time.After(reservePause):
 				}
-				resp, err := apitest.Call(http.MethodPost, addr, "/v1/reservations", "", map[string]any{"sku": sku, "quantity": 1, "ttl_seconds": 3600, "wait_ms": 20_000}) // for a busy machine
+				// wait_ms allows for a busy machine.
+				resp, err := apitest.Call(http.MethodPost, addr, "/v1/reservations", "", map[string]any{"sku": sku, "quantity": 1, "ttl_seconds": 3600, "wait_ms": 20_000})
 				if err != nil || resp.Status != http.StatusCreated {
-					t.Errorf("a reservation: %d %s, %v", resp.Status, resp.Body, err)
+					t.Errorf("a reserve request returned %d %s (error %v), want 201", resp.Status, resp.Body, err)
 					return
 				}
 				sold.Add(1)
@@ -41,18 +42,18 @@ func reserveWithoutRetries(t *testing.T, addr, sku string, during func()) int64 
 		})
 	}
 	func() {
-		defer callers.Wait() // also when the test ends in it
+		defer callers.Wait() // This also runs if during calls t.Fatal.
 		defer close(over)
 		during()
 	}()
 	return sold.Load()
 }
 
-// reservePause is what a caller who was refused waits.
+// reservePause is how long a caller waits after a rejection, or between requests in reserveWithoutRetries.
 const reservePause = 10 * time.Millisecond
 
-// reserveWithClient reserves single units through a Go client until meanwhile returns, and gives how
-// many it got. No call may fail, but for lack of stock.
+// reserveWithClient reserves single units with the Go client until during returns, and returns their number. The
+// only allowed error is insufficient stock.
 func reserveWithClient(t *testing.T, cfg client.Config, sku string, during func(sold *atomic.Int64)) int64 {
 	t.Helper()
 	cfg.Timeout = clitest.Timeout
@@ -74,26 +75,26 @@ func reserveWithClient(t *testing.T, cfg client.Config, sku string, during func(
 				case errors.Is(err, client.InsufficientStock):
 					<-time.After(reservePause)
 				default:
-					t.Errorf("caller %d: %v", i, err)
+					t.Errorf("caller %d: Reserve returned %v, want success or insufficient stock", i, err)
 					return
 				}
 			}
 		})
 	}
 	func() {
-		defer callers.Wait() // also when the test ends in it
+		defer callers.Wait() // This also runs if during calls t.Fatal.
 		defer over.Store(true)
 		during(&sold)
 	}()
 	return sold.Load()
 }
 
-// waitForReservations waits until so many were sold.
+// waitForReservations waits until the counter has reached want.
 func waitForReservations(t *testing.T, sold *atomic.Int64, want int64) {
 	t.Helper()
-	await.Eventually(t, "sales go on", clitest.Timeout, func() error {
+	await.Eventually(t, "reservations continue", clitest.Timeout, func() error {
 		if n := sold.Load(); n < want {
-			return fmt.Errorf("%d of %d are sold", n, want)
+			return fmt.Errorf("%d of %d units are reserved", n, want)
 		}
 		return nil
 	})

@@ -23,22 +23,23 @@ import (
 )
 
 const (
-	// pauseBetweenFaults is between two troubles, so that alerts can be told apart.
+	// pauseBetweenFaults keeps the alerts of consecutive faults apart.
 	pauseBetweenFaults = 20 * time.Second
-	// machineFaultBuyers make some 200 requests a second.
+	// machineFaultBuyers is the number of buyers, which together send about 200 requests per second.
 	machineFaultBuyers = 16
-	// maxQuorumLoss is how long no majority is there, at most: clients give up after two minutes.
+	// maxQuorumLoss is the longest time without a quorum. Clients give up after two minutes.
 	maxQuorumLoss = 45 * time.Second
 
-	// chaosOnlyEnv has a regular expression for the names of the events to produce.
+	// chaosOnlyEnv sets a regular expression that selects faults by name.
 	chaosOnlyEnv = "CHAOS_ONLY"
 )
 
-// TestMachineFaults sells through three machines and a router for as long as is asked for, while they suffer what happens
-// to machines in years: TestChaos's faults, cut links, disks that are full or were replaced by copies, little memory,
-// and what operators do. Backups are taken all the time. In the end the answers must match the state, as in
-// TestChaos, and each alert of a Prometheus beside it must have had its trouble, and each trouble its alerts.
-// Buyers who come through HAProxy must all be served soon after each.
+// TestMachineFaults runs a campaign against three simulated machines and a router for CHAOS_MINUTES. It injects the
+// faults of TestChaos, cut links, full disks, disks that were replaced by old copies and low memory, and it
+// performs operator tasks. Backups run throughout. It checks that:
+//   - the responses match the final state, as in TestChaos
+//   - each alert that Prometheus fires has a matching fault, and each fault triggers its alerts
+//   - all buyers behind HAProxy are served soon after each fault
 func TestMachineFaults(t *testing.T) {
 	numberFromEnvOrSkip(t, chaosMinutesEnv, "chaos")
 	m := newMachines(t)
@@ -46,7 +47,7 @@ func TestMachineFaults(t *testing.T) {
 	l := newMachineFaultRun(t, m, seed)
 	defer func() {
 		for _, w := range l.problems {
-			t.Error(w)
+			t.Errorf("problem during the run: %s", w)
 		}
 	}()
 	l.campaign.start()
@@ -58,24 +59,30 @@ func TestMachineFaults(t *testing.T) {
 	l.checkLostWritesAreDetected(t)
 }
 
-// machineFaultRun is the cluster on its machines, and who watches it.
+// machineFaultRun is a cluster on simulated machines, with its clients and its monitoring.
 type machineFaultRun struct {
 	*chaosTest
 	*machines
 	t           *testing.T
 	router      *process
 	certsDir    string
-	backupDir   string // the directory of the backups
+	backupDir   string
 	rand        *rand.Rand
 	alerts      *alertChecker
-	haproxyLoad *buyerLoad // of buyers at HAProxy
-	problems    []string   // what was found until the end
+	haproxyLoad *buyerLoad
+	problems    []string // reported when the test ends
 }
 
 func newMachineFaultRun(t *testing.T, m *machines, seed uint64) *machineFaultRun {
 	t.Helper()
 	dir := t.TempDir()
-	l := &machineFaultRun{t: t, machines: m, certsDir: filepath.Join(dir, "certs"), backupDir: filepath.Join(dir, "backups"), rand: rand.New(rand.NewPCG(seed, 0))}
+	l := &machineFaultRun{
+		t:         t,
+		machines:  m,
+		certsDir:  filepath.Join(dir, "certs"),
+		backupDir: filepath.Join(dir, "backups"),
+		rand:      rand.New(rand.NewPCG(seed, 0)),
+	}
 	var nodes []*process
 	for _, n := range []string{"1", "2", "3"} {
 		nodes = append(nodes, newNode(dir, m.addressPrefix, n, "--in-use", "6"))
@@ -90,7 +97,7 @@ func newMachineFaultRun(t *testing.T, m *machines, seed uint64) *machineFaultRun
 		m.place(p, []string{"1", "2", "3", "5"}[i])
 		p.args = append(p.args, "--certs", filepath.Join(l.certsDir, p.id), "--accept-plain", "--log-format", "json")
 		if p != l.router {
-			p.args = append(p.args, "--snapshot-entries", "2000") // a snapshot every minute
+			p.args = append(p.args, "--snapshot-entries", "2000") // This yields one snapshot per minute.
 		}
 		p.startWithCleanup(t)
 	}
@@ -103,7 +110,7 @@ func newMachineFaultRun(t *testing.T, m *machines, seed uint64) *machineFaultRun
 	return l
 }
 
-// startMonitoring starts what goes on all the time: Prometheus, backups, and the questions of a load balancer.
+// startMonitoring starts Prometheus, periodic backups, and readiness probes like those of a load balancer.
 func (l *machineFaultRun) startMonitoring(all []*process) {
 	var targets []string
 	for _, p := range all {
@@ -120,7 +127,8 @@ func (l *machineFaultRun) startMonitoring(all []*process) {
 	if err := os.Mkdir(l.backupDir, 0o700); err != nil {
 		l.t.Fatal(err)
 	}
-	timer := exec.Command(currentBinary(l.t), "backup", "--to", l.backupDir, "--every", "15s", "--keep", "5", "--certs", filepath.Join(l.certsDir, "n1"), "--ops-url", l.adminURLs())
+	timer := exec.Command(currentBinary(l.t), "backup", "--to", l.backupDir, "--every", "15s", "--keep", "5",
+		"--certs", filepath.Join(l.certsDir, "n1"), "--ops-url", l.adminURLs())
 	log, err := os.Create(filepath.Join(l.backupDir, "log"))
 	if err == nil {
 		timer.Stdout, timer.Stderr = log, log
@@ -131,13 +139,14 @@ func (l *machineFaultRun) startMonitoring(all []*process) {
 	}
 	l.t.Cleanup(func() {
 		_ = timer.Process.Kill()
-		_ = timer.Wait() // it was killed
+		_ = timer.Wait() // The process was killed.
 		_ = log.Close()
 	})
 	for _, p := range all {
 		l.campaign.clients.Go(func() {
 			for !l.campaign.stopping.Load() {
-				_, _ = apitest.Call(http.MethodGet, p.Ops, "/readyz", "", nil) // as HAProxy, which has its own opinion
+				// The result is ignored, because HAProxy runs its own checks.
+				_, _ = apitest.Call(http.MethodGet, p.Ops, "/readyz", "", nil)
 				<-time.After(2 * time.Second)
 			}
 		})
@@ -152,7 +161,7 @@ func (l *machineFaultRun) adminURLs() string {
 	return strings.Join(all, ",")
 }
 
-// runAdminCommand runs a command until it succeeds, and gives what it prints.
+// runAdminCommand retries a stockade command until it succeeds, and returns its standard output.
 func (l *machineFaultRun) runAdminCommand(args ...string) (out string) {
 	args = append(args, "--ops-url", l.adminURLs(), "--certs", filepath.Join(l.certsDir, "n1"))
 	err := await.Poll(clitest.Timeout, func() error {
@@ -163,12 +172,12 @@ func (l *machineFaultRun) runAdminCommand(args ...string) (out string) {
 		return nil
 	})
 	if err != nil {
-		l.recordProblem("%v: %v", args, err)
+		l.recordProblem("the command %v failed: %v", args, err)
 	}
 	return out
 }
 
-// machineFault is something that happens to the machines.
+// machineFault is a fault or an operator task. Its inject function returns when it is over.
 type machineFault struct {
 	name   string
 	inject func()
@@ -178,9 +187,9 @@ func (l *machineFaultRun) selectedFaults() []machineFault {
 	only := regexp.MustCompile(os.Getenv(chaosOnlyEnv))
 	return slices.DeleteFunc([]machineFault{
 		{"processes are killed and stopped", l.killOrPauseNodes},
-		{"a node is away", l.killOneNode},
-		{"a node stands still", l.pauseNode},
-		{"two nodes are away", l.killTwoNodes},
+		{"a node is down", l.killOneNode},
+		{"a node is paused", l.pauseNode},
+		{"two nodes are down", l.killTwoNodes},
 		{"a node is cut off from the others", l.partitionNode},
 		{"a link is cut", l.cutOneLink},
 		{"a machine is silent", l.dropAllPackets},
@@ -189,12 +198,12 @@ func (l *machineFaultRun) selectedFaults() []machineFault {
 		{"SIGHUP, and all are restarted", l.rollingRestart},
 		{"a node is replaced", l.replaceNode},
 		{"an old copy comes back", l.restoreStaleDisk},
-		{"an old copy comes back while another node is away", l.restoreStaleDiskWhilePeerDown},
+		{"an old copy comes back while another node is down", l.restoreStaleDiskWhilePeerDown},
 		{"a copy runs beside its node", l.runDuplicateNode},
 	}, func(e machineFault) bool { return !only.MatchString(e.name) })
 }
 
-// injectFaults has one event after the other, each as often as the others.
+// injectFaults injects the selected faults in random order for the given duration, each equally often.
 func (l *machineFaultRun) injectFaults(duration time.Duration) {
 	all := l.selectedFaults()
 	for end := time.Now().Add(duration); ; {
@@ -204,27 +213,27 @@ func (l *machineFaultRun) injectFaults(duration time.Duration) {
 			}
 			began := time.Now()
 			l.t.Logf("%s %s", began.Format(time.TimeOnly), all[i].name)
-			_, _ = l.shardProgress.readApplied(l.nodes) // commands applied so far do not count as progress
+			_, _ = l.shardProgress.readApplied(l.nodes) // Commands that were applied earlier do not count as progress.
 			all[i].inject()
 			served, err := l.haproxyLoad.waitUntilServed()
 			if err != nil {
 				l.recordProblem("%v", err)
 			}
 			l.t.Logf("all buyers at HAProxy were served after %v", served)
-			l.t.Logf("%s it took %v, and all worked after %v",
+			l.t.Logf("%s the fault took %v, and all shards made progress after %v",
 				time.Now().Format(time.TimeOnly), time.Since(began).Round(time.Second), l.waitForProgress(clitest.Timeout))
 			<-time.After(pauseBetweenFaults)
 		}
 	}
 }
 
-// shuffledNodes gives the nodes in a random order.
+// shuffledNodes returns the three nodes in random order.
 func (l *machineFaultRun) shuffledNodes() (a, b, c *process) {
 	i := l.rand.Perm(3)
 	return l.nodes[i[0]], l.nodes[i[1]], l.nodes[i[2]]
 }
 
-// randomFaultDuration is how long a trouble lasts: some are over before anybody has to be told.
+// randomFaultDuration returns the duration of a fault. The shortest faults end before an alert is due.
 func (l *machineFaultRun) randomFaultDuration() time.Duration {
 	return []time.Duration{10 * time.Second, 45 * time.Second, 100 * time.Second}[l.rand.IntN(3)]
 }
@@ -233,7 +242,7 @@ func (l *machineFaultRun) killOrPauseNodes() {
 	l.alerts.recordFault(faultBriefRestart, l.nodes, func() { l.injectProcessFault(l.rand) })
 }
 
-// killAndRestart has nodes killed, and started again after a while.
+// killAndRestart kills nodes, and restarts them after the given duration.
 func (l *machineFaultRun) killAndRestart(duration time.Duration, victims ...*process) {
 	l.alerts.recordFault(faultDown, victims, func() {
 		for _, p := range victims {
@@ -290,7 +299,7 @@ func (l *machineFaultRun) dropAllPackets() {
 	})
 }
 
-// exhaustDisk leaves a disk with little room, and then with none.
+// exhaustDisk first leaves a node with little disk space, and then with none. The node must exit.
 func (l *machineFaultRun) exhaustDisk() {
 	a, _, _ := l.shuffledNodes()
 	l.alerts.recordFault(faultLowDisk, []*process{a}, func() {
@@ -303,7 +312,7 @@ func (l *machineFaultRun) exhaustDisk() {
 		case <-a.exited:
 			l.expectLogLine(a, "no space left on device")
 		case <-time.After(3 * time.Minute):
-			l.recordProblem("%s goes on without room on its disk", a.id)
+			l.recordProblem("%s kept running with a full disk, want it to exit", a.id)
 		}
 	})
 	l.alerts.recordFault(faultDown, []*process{a}, func() {
@@ -315,7 +324,7 @@ func (l *machineFaultRun) exhaustDisk() {
 
 var memoryUsedMetric = regexp.MustCompile(`(?m)^stockade_memory_used_ratio(?:{.*})? (\S+)$`)
 
-// exhaustMemory restarts a node with as much memory as it uses.
+// exhaustMemory restarts a node with a memory limit that it already reaches, and later without that limit.
 func (l *machineFaultRun) exhaustMemory() {
 	a, _, _ := l.shuffledNodes()
 	usual := a.commandPrefix
@@ -330,7 +339,7 @@ func (l *machineFaultRun) exhaustMemory() {
 	a.restart(l.t)
 }
 
-// rollingRestart does what operations.md says for upgrades.
+// rollingRestart sends SIGHUP to all nodes, and then restarts all processes as the upgrade procedure describes.
 func (l *machineFaultRun) rollingRestart() {
 	for _, p := range l.nodes {
 		p.signal(l.t, syscall.SIGHUP)
@@ -355,7 +364,8 @@ func (l *machineFaultRun) replaceNode() {
 	})
 }
 
-// takeStaleDiskCopy copies the disk of a node, which then goes on for a while.
+// takeStaleDiskCopy copies the disk of a node, and lets the node run on so that the copy becomes stale. It returns
+// the directory of the copy.
 func (l *machineFaultRun) takeStaleDiskCopy(p *process) (dir string) {
 	p.signal(l.t, syscall.SIGTERM)
 	p.wait(l.t)
@@ -382,7 +392,7 @@ func (l *machineFaultRun) restoreStaleDiskWhilePeerDown() {
 	})
 }
 
-// restartFromStaleDisk has a node start from an old copy of its disk. It must notice.
+// restartFromStaleDisk restarts a node from an old copy of its disk. The node must detect the missing entries.
 func (l *machineFaultRun) restartFromStaleDisk(p *process, dir string) {
 	p.kill(l.t)
 	l.replaceDisk(p, dir)
@@ -390,7 +400,7 @@ func (l *machineFaultRun) restartFromStaleDisk(p *process, dir string) {
 	l.expectLogLine(p, "replica is missing entries that it had acknowledged")
 }
 
-// runDuplicateNode runs a copy of a node on another machine, until it ends by itself.
+// runDuplicateNode runs a copy of a node on another machine. The copy must detect the original and exit.
 func (l *machineFaultRun) runDuplicateNode() {
 	a, b, _ := l.shuffledNodes()
 	dir := l.takeStaleDiskCopy(a)
@@ -402,19 +412,21 @@ func (l *machineFaultRun) runDuplicateNode() {
 	l.replaceDisk(copied, dir)
 	copied.startWithCleanup(l.t)
 	if code := copied.wait(l.t); code == clitest.ExitOK || !strings.Contains(copied.logTail(), "another process is running with the same node identity") {
-		l.recordProblem("the copy of %s ended with %d:\n%s", a.id, code, copied.logTail())
+		l.recordProblem("the copy of %s exited with code %d, want an error about the duplicate identity:\n%s", a.id, code, copied.logTail())
 	}
 	l.expectLogLine(b, "two processes are running as the same node")
 	l.expectLogLine(b, fmt.Sprintf(`"connected":"%s:`, hostOf(a)))
 	l.sh("ip netns delete m4")
 }
 
-// checkLostWritesAreDetected brings one node back from an old copy of its disk beside one that was away, without the third: nobody who
-// is there can know what was sold meanwhile. When the third returns it must say so, and no reservation may have the id
-// of another.
+// checkLostWritesAreDetected forms a quorum from a node with an old copy of its disk and a node that was down.
+// Neither has the latest reservations. The new reservations must not reuse the IDs of the lost ones. When the third
+// node returns, it must report the loss and exit.
 func (l *machineFaultRun) checkLostWritesAreDetected(t *testing.T) {
 	t.Helper()
-	a, b, c := l.nodes[0], l.nodes[1], l.nodes[2]
+	a := l.nodes[0] // keeps all writes
+	b := l.nodes[1] // is down during the lost writes
+	c := l.nodes[2] // restarts from an old copy of its disk
 	reserve := func(at *process, key string) (ids map[string]bool) {
 		ids = map[string]bool{}
 		for i := range 100 {
@@ -424,7 +436,7 @@ func (l *machineFaultRun) checkLostWritesAreDetected(t *testing.T) {
 			if id := reservationIDPattern.FindSubmatch(got.Body); err == nil && id != nil {
 				ids[string(id[1])] = true
 			} else {
-				t.Errorf("reserve: %s %v", got.Body, err)
+				t.Errorf("a reserve request returned %s (error %v), want a reservation", got.Body, err)
 			}
 		}
 		return ids
@@ -438,17 +450,17 @@ func (l *machineFaultRun) checkLostWritesAreDetected(t *testing.T) {
 	startAll(t, []*process{b, c})
 	for id := range reserve(b, "new") {
 		if lost[id] {
-			t.Errorf("%s was given out twice", id)
+			t.Errorf("the reservation ID %s was issued twice", id)
 		}
 	}
 	a.start(t)
 	if code := a.wait(t); code != clitest.ExitNeedsOperator {
-		t.Errorf("the node that has what was lost ended with %d", code)
+		t.Errorf("the node with the lost writes exited with code %d, want the code for operator action", code)
 	}
 	l.expectLogLine(a, "older copies of their disks")
 }
 
-// expectLogLine waits until a process has a line in the end of its log.
+// expectLogLine waits until the end of a process's log contains a text, and records a problem if it does not.
 func (l *machineFaultRun) expectLogLine(p *process, line string) {
 	err := await.Poll(clitest.Timeout, func() error {
 		if tail := p.logTail(); !strings.Contains(tail, line) {
@@ -457,17 +469,17 @@ func (l *machineFaultRun) expectLogLine(p *process, line string) {
 		return nil
 	})
 	if err != nil {
-		l.recordProblem("%s does not say %q: %v", p.id, line, err)
+		l.recordProblem("%s did not log %q: %v", p.id, line, err)
 	}
 }
 
-// recordProblem notes what is wrong, and goes on: clients stop when the test has failed.
+// recordProblem records a failure for the end of the test. Failing the test at once would stop the clients.
 func (l *machineFaultRun) recordProblem(format string, args ...any) {
 	l.problems = append(l.problems, time.Now().Format(time.TimeOnly)+" "+fmt.Sprintf(format, args...))
-	l.t.Log("WRONG: " + l.problems[len(l.problems)-1])
+	l.t.Log("PROBLEM: " + l.problems[len(l.problems)-1])
 }
 
-// verifyBackups checks those that were taken.
+// verifyBackups verifies the backups that were taken during the run.
 func (l *machineFaultRun) verifyBackups(t *testing.T) {
 	t.Helper()
 	r := runCommand(t, "backup", "verify", l.backupDir)

@@ -9,22 +9,23 @@ import (
 	"testing"
 )
 
-// machineDiskSize is the size of a machine's disk, which is in memory: syncs of a busy machine would be faults of their own.
+// machineDiskSize is the size of a machine's disk. The disk is in memory, because slow fsyncs on a busy host would
+// be unintended faults.
 const machineDiskSize = "1g"
 
-// machines are computers of their own for processes: each has an address in one network, whose links can be cut, and
-// a disk that can be full.
+// machines simulates a separate machine for each process. Each machine has a network namespace whose links can be
+// cut, and a disk that can fill up.
 type machines struct {
 	t             *testing.T
-	addressPrefix string // the beginning of their addresses
+	addressPrefix string // the first three bytes of the machines' addresses
 }
 
-// newMachines makes the network. It needs one of its own around it, so that nothing else on this machine changes and
-// all is gone with the test.
+// newMachines creates the network. The test must run in its own network and mount namespaces, so that the host is
+// unaffected and everything disappears with the test. Otherwise newMachines skips the test.
 func newMachines(t *testing.T) *machines {
 	t.Helper()
 	if lo, err := net.InterfaceByName("lo"); err != nil || lo.Flags&net.FlagUp != 0 {
-		t.Skip("makes networks and disks, in a namespace of its own: make chaos, as root")
+		t.Skip("needs its own network and mount namespaces: run make chaos as root")
 	}
 	m := &machines{t: t, addressPrefix: "10.77.0."}
 	m.sh(`mount -t tmpfs tmpfs /run
@@ -35,15 +36,15 @@ func newMachines(t *testing.T) *machines {
 	return m
 }
 
-// sh runs commands of a shell, with $0, $1 and so on.
+// sh runs a shell script, with args as $0, $1 and so on.
 func (m *machines) sh(script string, args ...string) {
 	m.t.Helper()
 	if out, err := exec.Command("sh", append([]string{"-ec", script}, args...)...).CombinedOutput(); err != nil {
-		m.t.Errorf("%s %v: %v\n%s", script, args, err, out)
+		m.t.Errorf("the script %s %v failed: %v\n%s", script, args, err, out)
 	}
 }
 
-// place gives a process the machine with the address that it listens at.
+// place creates the machine whose address ends in n, and makes a process run on it.
 func (m *machines) place(p *process, n string) {
 	m.t.Helper()
 	m.sh(`ip netns add $0
@@ -55,11 +56,11 @@ func (m *machines) place(p *process, n string) {
 		mkdir -p $2
 		mount -t tmpfs -o size=$3 tmpfs $2`, "m"+n, m.addressPrefix+n, p.dataDir(), machineDiskSize)
 	m.t.Cleanup(func() { m.sh("umount -l $0", p.dataDir()) })
-	// The kernel shares out processors by session: on a busy machine those in one would starve together.
+	// The kernel schedules CPU time by session. On a busy host, processes in one session would starve together.
 	p.commandPrefix = []string{"nsenter", "--net=/run/netns/m" + n, "setsid"}
 }
 
-// firewall changes what a process's machine drops: nobody else notices but by silence.
+// firewall runs iptables commands on the machine of a process. Other machines notice only that packets are missing.
 func (m *machines) firewall(p *process, rules ...string) {
 	m.t.Helper()
 	for _, rule := range rules {
@@ -67,7 +68,7 @@ func (m *machines) firewall(p *process, rules ...string) {
 	}
 }
 
-// dropTraffic drops what comes from and goes to these addresses, or all if there are none.
+// dropTraffic drops a process's packets from and to the given addresses. Without addresses, it drops all packets.
 func (m *machines) dropTraffic(p *process, from ...string) {
 	m.t.Helper()
 	if len(from) == 0 {
@@ -83,13 +84,13 @@ func (m *machines) restoreTraffic(p *process) {
 	m.firewall(p, "-F")
 }
 
-// hostOf is the address of a process's machine.
+// hostOf returns the IP address of a process's machine.
 func hostOf(p *process) string {
 	h, _, _ := net.SplitHostPort(p.HTTP)
 	return h
 }
 
-// copyDisk copies what a process that has ended has on its disk.
+// copyDisk copies the disk of a stopped process, and returns the directory of the copy.
 func (m *machines) copyDisk(p *process) (dir string) {
 	m.t.Helper()
 	dir = m.t.TempDir()
@@ -97,7 +98,7 @@ func (m *machines) copyDisk(p *process) (dir string) {
 	return dir
 }
 
-// replaceDisk replaces a disk by a copy, or by an empty one.
+// replaceDisk replaces the contents of a process's disk with those of dir. If dir is empty, it wipes the disk.
 func (m *machines) replaceDisk(p *process, dir string) {
 	m.t.Helper()
 	m.sh("find $0 -mindepth 1 -delete", p.dataDir())
@@ -106,7 +107,7 @@ func (m *machines) replaceDisk(p *process, dir string) {
 	}
 }
 
-// fillDisk leaves a disk with so many free kilobytes.
+// fillDisk fills a process's disk until only freeKB kilobytes are free.
 func (m *machines) fillDisk(p *process, freeKB string) {
 	m.t.Helper()
 	m.sh(`left=$(df -k --output=avail $0 | tail -1); n=$((left - $1))

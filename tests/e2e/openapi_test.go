@@ -24,19 +24,20 @@ import (
 	"stockade/shard"
 )
 
-// openAPIChecker sends requests to a running cluster and checks every answer against the
-// OpenAPI document that the cluster serves.
+// openAPIChecker sends requests to a running cluster, and checks every response against the OpenAPI document that
+// the cluster serves.
 type openAPIChecker struct {
 	t            *testing.T
 	node         *process
 	doc          *openapitest.Document
-	statusCounts map[string]map[int]int // answers by operation and status
-	secondID     string                 // what {id} stands for, where it is the second in a path
+	statusCounts map[string]map[int]int // responses by operation and status
+	secondID     string                 // replaces {id} if that is the second parameter of a path
 }
 
-// expect sends a request and expects a status and the code of a problem ("" for
-// none). path is "METHOD /path/in/{the}/document"; arg replaces the braces.
-// headers ("Name: value") are added; a body is JSON unless they say otherwise.
+// expect sends a request, and checks its status and its error code. An empty code is not checked.
+//
+// The path has the form "METHOD /path/in/{the}/document", and arg replaces its first parameter. Each header has the
+// form "Name: value". The body is JSON, unless a header says otherwise.
 func (c *openAPIChecker) expect(status int, code, path, arg, body string, headers ...string) apitest.Response {
 	c.t.Helper()
 	method, template, _ := strings.Cut(path, " ")
@@ -51,13 +52,13 @@ func (c *openAPIChecker) expect(status int, code, path, arg, body string, header
 	}
 	resp := c.send(method, target, body, headers)
 	if resp.Status != status {
-		c.t.Errorf("%s of %q %s: %d, not %d: %s", path, arg, body, resp.Status, status, resp.Body)
+		c.t.Errorf("%s of %q %s returned %d, want %d: %s", path, arg, body, resp.Status, status, resp.Body)
 	}
 	if code != "" && resp.Status == status {
 		var p api.Problem
 		resp.Decode(c.t, &p)
 		if p.Code != code {
-			c.t.Errorf("%s of %q %s: the code is %q, not %q: %s", path, arg, body, p.Code, code, resp.Body)
+			c.t.Errorf("%s of %q %s returned the code %q, want %q: %s", path, arg, body, p.Code, code, resp.Body)
 		}
 	}
 	if c.statusCounts[method+" "+template] == nil {
@@ -70,13 +71,15 @@ func (c *openAPIChecker) expect(status int, code, path, arg, body string, header
 	return resp
 }
 
-// send sends a request to the port that the document gives its path.
+// send sends a request to the port that serves its path.
 func (c *openAPIChecker) send(method, target, body string, headers []string) apitest.Response {
 	c.t.Helper()
 	addr := c.node.Ops
 	if path, _, _ := strings.Cut(target, "?"); path == "/v1/reservations" && method == http.MethodGet {
 		addr = c.node.Ops
-	} else if path == "/v1/nodes" || path == "/v1/waitlist" || path == "/v1/events" || path == "/v1/tokens" || strings.HasPrefix(path, "/v1/reservations") || strings.HasPrefix(path, "/v1/actions") || strings.HasSuffix(path, "/availability") || strings.HasSuffix(path, "/admission") {
+	} else if path == "/v1/nodes" || path == "/v1/waitlist" || path == "/v1/events" || path == "/v1/tokens" ||
+		strings.HasPrefix(path, "/v1/reservations") || strings.HasPrefix(path, "/v1/actions") ||
+		strings.HasSuffix(path, "/availability") || strings.HasSuffix(path, "/admission") {
 		addr = c.node.HTTP
 	}
 	r, err := http.NewRequest(method, "http://"+addr+target, strings.NewReader(body))
@@ -104,8 +107,8 @@ func (c *openAPIChecker) reserve(body string) string {
 	return r.ID
 }
 
-// TestResponsesMatchOpenAPI covers everything that the document describes:
-// successes, and the refusals that clients meet.
+// TestResponsesMatchOpenAPI provokes the successes and rejections of every operation in the OpenAPI document, and
+// checks the responses against that document.
 func TestResponsesMatchOpenAPI(t *testing.T) {
 	c := &openAPIChecker{t: t, node: sharedNodes(t)[0], statusCounts: make(map[string]map[int]int)}
 	doc, err := openapitest.Parse(apitest.MustCall(t, http.StatusOK, http.MethodGet, c.node.Ops, "/openapi.json", "", nil).Body)
@@ -131,7 +134,7 @@ func TestResponsesMatchOpenAPI(t *testing.T) {
 	c.checkCoverage()
 }
 
-// checkBulkChanges changes many SKUs, takes that back, and stops all sales for a moment.
+// checkBulkChanges applies and undoes a bulk change, and stops and resumes all sales.
 func (c *openAPIChecker) checkBulkChanges() {
 	var done api.BulkResult
 	c.expect(200, "", "POST /v1/bulk", "", `{"prefix":"imported-","rules":{"max_per_buyer":9}}`).Decode(c.t, &done)
@@ -155,18 +158,22 @@ func (c *openAPIChecker) checkBulkChanges() {
 	}
 }
 
-// exemptStatuses are statuses that this test need not meet: without a fault of the program
-// or of a disk, a full queue or a lost majority they don't come.
-// Nor does this cluster have tokens: see TestTokens, and TestWhoMayDoWhat in router/httpapi.
+// exemptStatuses contains the statuses that this test need not provoke. Some need a bug, a disk fault, a full queue
+// or a lost quorum. The others need API tokens, which this cluster does not have, and which router/httpapi tests.
 var exemptStatuses = map[int]bool{401: true, 403: true, 429: true, 500: true, 503: true, 504: true}
 
-// checkCoverage wants that every operation and status of the document was met.
+// checkCoverage checks that every status of every operation in the document has occurred.
 func (c *openAPIChecker) checkCoverage() {
-	exempt := map[string]int{ // what needs nodes that go, as in TestOperations, or more time
-		"POST /v1/cluster/nodes/{node}/replace": 202, "POST /v1/cluster/nodes/{node}/undrain": 409, "DELETE /v1/cluster/nodes/{node}": 202, "GET /v1/cluster/nodes/{node}/removal": 200,
-		"POST /v1/cluster/upgrade":            409, // needs another version: see TestUpgradeFromRelease
-		"POST /v1/reservations/{id}/exchange": 410,
-		"POST /v1/reservations/{id}/return":   410, "POST /v1/reservations/{id}/ship": 410, // need months: see TestRefundTwice in allocator
+	// These responses need nodes that leave, as in TestOperations, or more time.
+	exempt := map[string]int{
+		"POST /v1/cluster/nodes/{node}/replace": 202,
+		"POST /v1/cluster/nodes/{node}/undrain": 409,
+		"DELETE /v1/cluster/nodes/{node}":       202,
+		"GET /v1/cluster/nodes/{node}/removal":  200,
+		"POST /v1/cluster/upgrade":              409, // This needs another version: see TestUpgradeFromRelease.
+		"POST /v1/reservations/{id}/exchange":   410,
+		// The tests in allocator cover the end of the return window.
+		"POST /v1/reservations/{id}/return": 410, "POST /v1/reservations/{id}/ship": 410,
 	}
 	c.t.Helper()
 	for path, item := range c.doc.Root["paths"].(map[string]any) {
@@ -181,15 +188,15 @@ func (c *openAPIChecker) checkCoverage() {
 					c.t.Fatal(err)
 				}
 				if c.statusCounts[name][number] == 0 && !exemptStatuses[number] && exempt[name] != number {
-					c.t.Errorf("%s was never answered with %d", name, number)
+					c.t.Errorf("%s never returned the documented status %d", name, number)
 				}
 			}
 		}
 	}
-	c.t.Logf("answers by operation and status: %v", c.statusCounts)
+	c.t.Logf("responses by operation and status: %v", c.statusCounts)
 }
 
-// checkBackupAndRestore brings the cluster into another one.
+// checkBackupAndRestore takes a backup, and restores it into a new cluster. Later requests go to that cluster.
 func (c *openAPIChecker) checkBackupAndRestore() {
 	const backup, restore = "GET /v1/cluster/backup", "POST /v1/cluster/restore"
 	content := string(c.expect(200, "", backup, "", "").Body)
@@ -207,7 +214,7 @@ const (
 	getSKU = "GET /v1/skus/{sku}"
 )
 
-// checkPurchaseTokens sells a unit to a visitor with a token, once.
+// checkPurchaseTokens reserves a unit with a purchase token, which works only once.
 func (c *openAPIChecker) checkPurchaseTokens() {
 	c.expect(201, "", putSKU, "token-drop", `{"on_hand":5,"require_token":true}`)
 	var token api.PurchaseToken
@@ -253,8 +260,7 @@ func (c *openAPIChecker) checkSKUAdministration() {
 	}
 }
 
-// checkSKUPatches: changing one field of a SKU whose sale has not opened does not open
-// it.
+// checkSKUPatches covers PATCH. Changing one field of a SKU whose sale has not opened must not open the sale.
 func (c *openAPIChecker) checkSKUPatches() {
 	const patch = "PATCH /v1/skus/{sku}"
 	c.expect(201, "", putSKU, "january", `{"on_hand":50,"sale_starts_at":"2999-01-01T00:00:00Z"}`)
@@ -262,7 +268,7 @@ func (c *openAPIChecker) checkSKUPatches() {
 	c.expect(409, "sale-not-open", "POST /v1/reservations", "", `{"sku":"january","quantity":1}`)
 	window := string(c.expect(200, "", "GET /v1/skus/{sku}/availability", "january", "").Body)
 	if !strings.Contains(window, `"status":"not_open","available":0,`) || !strings.Contains(window, `"opens_at":"2999-01-01T00:00:00.000Z"`) {
-		c.t.Errorf("before the sale opens: %s", window)
+		c.t.Errorf("before the sale opens, the availability is %s, want not_open with opens_at", window)
 	}
 	c.expect(409, "sale-start-dropped", putSKU, "january", `{"max_per_buyer":2}`)
 	c.expect(200, "", patch, "january", `{"sale_starts_at":null}`, `If-Match: "2"`)
@@ -275,15 +281,15 @@ func (c *openAPIChecker) checkSKUPatches() {
 
 func (c *openAPIChecker) checkReserve() {
 	const reserve = "POST /v1/reservations"
-	testCase := `{"sku":"a","quantity":1,"buyer_id":"ann","reference":"order 1","ttl_seconds":30}`
-	c.expect(201, "", reserve, "", testCase, "Idempotency-Key: k1")
-	c.expect(201, "", reserve, "", testCase, "Idempotency-Key: k1")
-	c.expect(422, "idempotency-key-reused", reserve, "", strings.Replace(testCase, `"quantity":1`, `"quantity":2`, 1), "Idempotency-Key: k1")
+	single := `{"sku":"a","quantity":1,"buyer_id":"ann","reference":"order 1","ttl_seconds":30}`
+	c.expect(201, "", reserve, "", single, "Idempotency-Key: k1")
+	c.expect(201, "", reserve, "", single, "Idempotency-Key: k1")
+	c.expect(422, "idempotency-key-reused", reserve, "", strings.Replace(single, `"quantity":1`, `"quantity":2`, 1), "Idempotency-Key: k1")
 	c.expect(201, "", reserve, "", `{"lines":[{"sku":"a","quantity":1},{"sku":"plain","quantity":2}]}`)
 	c.expect(400, "invalid-request", reserve, "", `{"sku":"a","quantity":0}`)
 	c.expect(400, "invalid-request", reserve, "", `{`)
 	c.expect(404, "sku-not-found", reserve, "", `{"sku":"missing","quantity":1}`)
-	c.expect(201, "", reserve, "", testCase, "Idempotency-Key: 01890a5d-ac96-774b-bcce-b302099a8057") // of 2023
+	c.expect(201, "", reserve, "", single, "Idempotency-Key: 01890a5d-ac96-774b-bcce-b302099a8057") // a UUIDv7 from 2023
 	c.expect(400, "ttl-limit-exceeded", reserve, "", `{"sku":"a","quantity":1,"ttl_seconds":7200}`)
 	for code, body := range map[string]string{
 		"quantity-limit-exceeded": `{"sku":"a","quantity":51}`,
@@ -309,14 +315,14 @@ func (c *openAPIChecker) checkReserve() {
 	c.checkPurchaseTokens()
 }
 
-// checkWaitlist has a buyer wait for a unit that comes with a restock.
+// checkWaitlist joins a waitlist, and expects an offer after a restock.
 func (c *openAPIChecker) checkWaitlist() {
 	const join, wants = "POST /v1/waitlist", `{"sku":"awaited","quantity":1,"buyer_id":"ann"}`
 	c.expect(201, "", putSKU, "awaited", `{"on_hand":0}`)
 	var r api.Reservation
 	c.expect(201, "", join, "", wants, "Idempotency-Key: wait").Decode(c.t, &r)
 	if r.Status != api.StatusWaiting || r.Place != 1 {
-		c.t.Errorf("who waits is %+v", r)
+		c.t.Errorf("the waitlist entry is %+v, want the status waiting and the first position", r)
 	}
 	c.expect(422, "idempotency-key-reused", join, "", `{"sku":"awaited","quantity":2,"buyer_id":"ann"}`, "Idempotency-Key: wait")
 	c.expect(400, "invalid-request", join, "", `{"sku":"awaited","quantity":1}`)
@@ -324,7 +330,7 @@ func (c *openAPIChecker) checkWaitlist() {
 	c.expect(409, "sku-paused", join, "", `{"sku":"halted","quantity":1,"buyer_id":"ann"}`)
 	c.expect(409, "reservation-waiting", "POST /v1/reservations/{id}/confirm", r.ID, "")
 	c.expect(200, "", "POST /v1/skus/{sku}/restock", "awaited", `{"quantity":1}`, "Idempotency-Key: at-last")
-	await.Eventually(c.t, "the unit is held", clitest.Timeout, func() error {
+	await.Eventually(c.t, "the unit is reserved", clitest.Timeout, func() error {
 		if c.expect(200, "", "GET /v1/reservations/{id}", r.ID, "").Decode(c.t, &r); r.Status != api.StatusReserved {
 			return errors.New(string(r.Status))
 		}
@@ -345,14 +351,16 @@ func (c *openAPIChecker) checkReservationActions() {
 		more  = `{"lines":[{"sku":"plain","quantity":9}]}`
 		ttl   = `{"ttl_seconds":120}`
 	)
-	open, sold, canceled := c.reserve(`{"sku":"plain","quantity":3}`), c.reserve(`{"sku":"plain","quantity":3}`), c.reserve(`{"sku":"plain","quantity":3}`)
+	open := c.reserve(`{"sku":"plain","quantity":3}`)
+	sold := c.reserve(`{"sku":"plain","quantity":3}`)
+	canceled := c.reserve(`{"sku":"plain","quantity":3}`)
 	c.expect(200, "", extend, open, ttl)
 	c.expect(409, "reservation-not-confirmed", returnUnits, open, "")
 	c.expect(400, "lines-exceed-reservation", confirm, open, more)
 	c.expect(412, "precondition-failed", confirm, sold, "", `If-Match: "9"`)
 	c.expect(200, "", confirm, sold, `{"lines":[{"sku":"plain","quantity":2}]}`)
 	c.expect(200, "", confirm, sold, `{"lines":[{"sku":"plain","quantity":2}]}`)
-	c.expect(409, "reservation-confirmed", confirm, sold, "") // it would be all three
+	c.expect(409, "reservation-confirmed", confirm, sold, "") // Without lines, this would confirm all three units.
 	c.expect(200, "", cancel, canceled, "")
 	c.expect(200, "", cancel, canceled, "")
 	for _, id := range []string{open, sold, canceled} {
@@ -413,7 +421,7 @@ func (c *openAPIChecker) checkShipmentsAndCounts() {
 	c.expect(404, "sku-not-found", remove, "deleted", "")
 }
 
-// checkChangesAndExchanges changes and exchanges reservations, and is refused for all reasons.
+// checkChangesAndExchanges changes and exchanges reservations, and provokes each of their rejections.
 func (c *openAPIChecker) checkChangesAndExchanges() {
 	const change = "POST /v1/reservations/{id}/change"
 	key := 0
@@ -422,7 +430,9 @@ func (c *openAPIChecker) checkChangesAndExchanges() {
 		key++
 		c.expect(status, code, change, id, body, append([]string{fmt.Sprintf("Idempotency-Key: change-%d", key)}, headers...)...)
 	}
-	id, sold, short := c.reserve(`{"sku":"plain","quantity":1}`), c.reserve(`{"sku":"plain","quantity":1}`), c.reserve(`{"sku":"plain","quantity":1,"ttl_seconds":1}`)
+	id := c.reserve(`{"sku":"plain","quantity":1}`)
+	sold := c.reserve(`{"sku":"plain","quantity":1}`)
+	short := c.reserve(`{"sku":"plain","quantity":1,"ttl_seconds":1}`)
 	want(200, "", id, `{"lines":[{"sku":"plain","quantity":2}]}`)
 	want(412, "precondition-failed", id, `{"ttl_seconds":9}`, `If-Match: "1"`)
 	want(200, "", id, `{"reference":""}`, `If-Match: "2"`)
@@ -435,12 +445,12 @@ func (c *openAPIChecker) checkChangesAndExchanges() {
 	want(409, "reservation-confirmed", sold, `{"ttl_seconds":9}`)
 	c.waitForExpiry(short)
 	want(410, "reservation-expired", short, `{"ttl_seconds":9}`)
-	const exchange, testCase = "POST /v1/reservations/{id}/exchange", `[{"sku":"plain","quantity":1}]}`
-	c.expect(200, "", exchange, sold, `{"lines":`+testCase, "Idempotency-Key: more")
-	c.expect(422, "idempotency-key-reused", exchange, sold, `{"instead_of":`+testCase, "Idempotency-Key: more")
-	c.expect(200, "", exchange, sold, `{"instead_of":`+testCase, "Idempotency-Key: less")
-	c.expect(409, "reservation-not-confirmed", exchange, id, `{"lines":`+testCase, "Idempotency-Key: more")
-	c.expect(404, "reservation-not-found", exchange, unknownReservationID, `{"lines":`+testCase, "Idempotency-Key: more")
+	const exchange, single = "POST /v1/reservations/{id}/exchange", `[{"sku":"plain","quantity":1}]}`
+	c.expect(200, "", exchange, sold, `{"lines":`+single, "Idempotency-Key: more")
+	c.expect(422, "idempotency-key-reused", exchange, sold, `{"instead_of":`+single, "Idempotency-Key: more")
+	c.expect(200, "", exchange, sold, `{"instead_of":`+single, "Idempotency-Key: less")
+	c.expect(409, "reservation-not-confirmed", exchange, id, `{"lines":`+single, "Idempotency-Key: more")
+	c.expect(404, "reservation-not-found", exchange, unknownReservationID, `{"lines":`+single, "Idempotency-Key: more")
 }
 
 // waitForExpiry waits until a reservation has expired.
@@ -456,7 +466,7 @@ func (c *openAPIChecker) waitForExpiry(id string) {
 	})
 }
 
-// checkBatches sends valid, refused and malformed items.
+// checkBatches sends batches with valid, rejected and malformed items.
 func (c *openAPIChecker) checkBatches() {
 	const reserve, actions = "POST /v1/reservations/batch", "POST /v1/actions/batch"
 	resp := c.expect(200, "", reserve, "", `{"reservations":[{"sku":"plain","quantity":1,"idempotency_key":"b1"},
@@ -499,7 +509,8 @@ func (c *openAPIChecker) checkLateConfirm() {
 	c.expect(200, "", "POST /v1/reservations/{id}/cancel", id, "")
 }
 
-// checkStockMovements restocks, corrects and audits.
+// checkStockMovements restocks, adjusts and moves units, and reads buyers, stock reconciliations and the sales
+// history.
 func (c *openAPIChecker) checkStockMovements() {
 	const restock, adjust, audit = "POST /v1/skus/{sku}/restock", "POST /v1/skus/{sku}/adjust", "GET /v1/skus/{sku}/audit"
 	c.expect(200, "", restock, "a", `{"quantity":10,"reference":"truck 7"}`, "Idempotency-Key: r1")
@@ -534,8 +545,7 @@ func (c *openAPIChecker) checkStockMovements() {
 	c.expect(400, "invalid-request", audit, "%20not%20a%20sku", "")
 }
 
-// fillToMaxStock gives a SKU the largest possible stock: a thousand of the largest
-// deposits.
+// fillToMaxStock creates a SKU with the largest possible stock, which is 1,000 times the largest restock.
 func (c *openAPIChecker) fillToMaxStock(sku string) {
 	const deposits, each = 1000, 1_000_000_000
 	c.expect(201, "", putSKU, sku, fmt.Sprintf(`{"on_hand":%d}`, each))
@@ -550,7 +560,7 @@ func (c *openAPIChecker) fillToMaxStock(sku string) {
 			for i := range work {
 				resp, err := apitest.Call(http.MethodPost, c.node.Ops, "/v1/skus/"+sku+"/restock", fmt.Sprintf("fill-%d", i), map[string]any{"quantity": each})
 				if err != nil || resp.Status != http.StatusOK {
-					c.t.Errorf("%v %d %s", err, resp.Status, resp.Body)
+					c.t.Errorf("a restock returned error %v and status %d, want 200: %s", err, resp.Status, resp.Body)
 				}
 			}
 		})
@@ -563,7 +573,7 @@ func (c *openAPIChecker) checkLists() {
 	c.expect(200, "", events+"?after=0", "", "", "X-Timeout-Ms: 500")
 	c.expect(200, "", events, "", "", "X-Timeout-Ms: 200", "Accept: text/event-stream")
 	c.expect(400, "invalid-request", events+"?after=x", "", "")
-	c.expect(410, "events-compacted", events+"?after=AQAAAAAB", "", "") // of another cluster
+	c.expect(410, "events-compacted", events+"?after=AQAAAAAB", "", "") // a cursor of another cluster
 	const list = "GET /v1/skus"
 	var page struct {
 		Cursor string `json:"next_cursor"`
@@ -572,7 +582,7 @@ func (c *openAPIChecker) checkLists() {
 	c.expect(200, "", list+"?prefix=k", "", "")
 	c.expect(200, "", list+"?limit=1", "", "").Decode(c.t, &page)
 	if page.Cursor == "" {
-		c.t.Fatal("a page of one has no cursor")
+		c.t.Fatal("the first page with limit=1 has no cursor, want one")
 	}
 	c.expect(200, "", list+"?limit=1&cursor="+url.QueryEscape(page.Cursor), "", "")
 	c.expect(400, "invalid-request", list+"?limit=0", "", "")
@@ -582,7 +592,7 @@ func (c *openAPIChecker) checkLists() {
 	c.expect(400, "invalid-request", "GET /v1/nodes?x=1", "", "")
 }
 
-// checkMembershipChanges changes the nodes of the cluster: of three none can go, and none has lost its data.
+// checkMembershipChanges covers the cluster operations. None of the three nodes can be removed or replaced.
 func (c *openAPIChecker) checkMembershipChanges() {
 	const node, handoff = "/v1/cluster/nodes/{node}", "POST /v1/cluster/shards/{shard}/handoff"
 	c.expect(200, "", "GET /v1/cluster/operations", "", "")
@@ -598,13 +608,13 @@ func (c *openAPIChecker) checkMembershipChanges() {
 	c.expect(202, "", "POST "+node+"/undrain", "n3", "")
 	c.expect(202, "", handoff, "0", "")
 	c.expect(404, "node-not-found", handoff, "99", "")
-	c.expect(409, "cluster-change-refused", "POST /v1/cluster/split", "", "") // it sells from six shards since it was made
+	c.expect(409, "cluster-change-refused", "POST /v1/cluster/split", "", "") // All six shards are already active.
 	c.expect(400, "invalid-request", "POST /v1/cluster/split?x=1", "", "")
 	c.expect(200, "", "PUT /v1/cluster/returns-for", "", `{"seconds":7000000}`, "Idempotency-Key: window")
 	c.expect(200, "", "PUT /v1/cluster/returns-for", "", `{"seconds":7776000}`)
 	c.expect(409, "cluster-change-refused", "PUT /v1/cluster/returns-for", "", `{"seconds":7000000}`, "Idempotency-Key: window")
 	c.expect(400, "invalid-request", "PUT /v1/cluster/returns-for", "", `{"seconds":1}`)
-	c.expect(202, "", "POST /v1/cluster/upgrade", "", "") // it uses the newest format
+	c.expect(202, "", "POST /v1/cluster/upgrade", "", "") // The cluster already uses the newest format.
 	c.expect(400, "invalid-request", "POST /v1/cluster/upgrade?x=1", "", "")
 	for _, change := range []string{"POST " + node + "/replace", "DELETE " + node, "GET " + node + "/removal"} {
 		c.expect(409, "cluster-change-refused", change, "n1", "")
@@ -612,7 +622,7 @@ func (c *openAPIChecker) checkMembershipChanges() {
 	}
 }
 
-// checkAuxiliaryPaths requests the paths that are not part of the API proper.
+// checkAuxiliaryPaths requests the probes, the problem pages, the metrics, the console and the profiler.
 func (c *openAPIChecker) checkAuxiliaryPaths() {
 	for _, path := range []string{"/livez", "/readyz", "/readyz?verbose=1", "/startupz", "/problems", "/problems/{code}", "/openapi.json"} {
 		c.expect(200, "", "GET "+path, "overloaded", "")
@@ -620,7 +630,7 @@ func (c *openAPIChecker) checkAuxiliaryPaths() {
 	for _, path := range []string{"/readyz", "/problems", "/problems/{code}", "/openapi.json"} {
 		c.expect(400, "invalid-request", "GET "+path+"?x=1", "overloaded", "")
 	}
-	for _, path := range []string{"/livez", "/startupz"} { // a wrong probe must not restart a process
+	for _, path := range []string{"/livez", "/startupz"} { // A misconfigured probe must not restart a process.
 		c.expect(200, "", "GET "+path+"?x=1", "", "", "X-Timeout-Ms: soon")
 	}
 	c.expect(200, "", "GET /problems/{code}", "overloaded", "", "Accept: text/html")
@@ -633,11 +643,11 @@ func (c *openAPIChecker) checkAuxiliaryPaths() {
 	c.expect(200, "", "GET /debug/pprof/{page}", "goroutine", "")
 	resp := c.send(http.MethodGet, "/v2", "", nil)
 	if err := c.doc.Check(openapitest.Answer{Method: http.MethodGet, Status: resp.Status, Header: resp.Header, Body: resp.Body}); err != nil || resp.Status != http.StatusNotFound {
-		c.t.Errorf("a path that is not there: %d, %v", resp.Status, err)
+		c.t.Errorf("an unknown path returned %d (check error %v), want a documented 404", resp.Status, err)
 	}
 }
 
-// checkLookupsAndImports finds what a buyer holds and gives it back, and imports SKUs.
+// checkLookupsAndImports finds and releases the reservations of a buyer, and imports SKUs.
 func (c *openAPIChecker) checkLookupsAndImports() {
 	const path = "/v1/skus/{sku}/reservations"
 	c.expect(200, "", "POST /v1/availability", "", `{"skus":["plain","nowhere"]}`)
@@ -651,7 +661,7 @@ func (c *openAPIChecker) checkLookupsAndImports() {
 	var page api.ReservationPage
 	c.expect(200, "", "GET "+path+"?buyer=bob&limit=5", "plain", "").Decode(c.t, &page)
 	if len(page.Data) != 1 || page.Data[0].ID != id {
-		c.t.Errorf("what bob holds: %+v", page)
+		c.t.Errorf("the reservations of bob are %+v, want only the new one", page)
 	}
 	c.expect(400, "invalid-request", "GET "+path+"?cursor=x", "plain", "")
 	const release = "POST " + path + "/{id}/release"
@@ -675,7 +685,7 @@ func (c *openAPIChecker) checkLookupsAndImports() {
 		statuses = append(statuses, r.Status)
 	}
 	if !slices.Equal(statuses, []int{201, 400, 201, 409}) {
-		c.t.Errorf("an import: %s", resp.Body)
+		c.t.Errorf("the import returned %s, want the statuses 201, 400, 201 and 409", resp.Body)
 	}
 	c.expect(400, "invalid-request", "POST /v1/skus/import", "", "x", "Content-Type: text/plain")
 	var plan api.ImportSummary
@@ -686,7 +696,7 @@ func (c *openAPIChecker) checkLookupsAndImports() {
 	c.expect(200, "", "GET /v1/cluster/tokens", "", "")
 }
 
-// checkConsoleStream reads one moment of the console.
+// checkConsoleStream reads one update from the console's stream.
 func (c *openAPIChecker) checkConsoleStream() {
 	c.t.Helper()
 	ctx, cancel := context.WithCancel(c.t.Context())
@@ -702,13 +712,15 @@ func (c *openAPIChecker) checkConsoleStream() {
 	defer resp.Body.Close()
 	line, err := bufio.NewReader(resp.Body).ReadBytes('\n')
 	var m api.Moment
-	if err = errors.Join(err, json.Unmarshal(bytes.TrimPrefix(line, []byte("data: ")), &m)); err != nil || m.SKU == nil || m.SKU.SKU != "plain" || len(m.Cluster.Nodes) == 0 {
-		c.t.Errorf("the console's stream: %v, %.200s", err, line)
+	if err = errors.Join(err, json.Unmarshal(bytes.TrimPrefix(line, []byte("data: ")), &m)); err != nil ||
+		m.SKU == nil || m.SKU.SKU != "plain" || len(m.Cluster.Nodes) == 0 {
+		c.t.Errorf("the console's stream returned error %v and %.200s, want the SKU and the nodes", err, line)
 	}
 	c.statusCounts["GET /console/stream"] = map[int]int{resp.StatusCode: 1}
 }
 
-// checkCommonErrors makes the mistakes that every operation must detect.
+// checkCommonErrors provokes the errors that all operations share: an invalid header, a wrong method and a
+// cross-origin request.
 func (c *openAPIChecker) checkCommonErrors() {
 	args := map[string]string{"{id}": c.reserve(`{"sku":"plain","quantity":1}`), "{sku}": "plain", "{code}": "overloaded", "{node}": "n1", "{shard}": "0", "{token}": "shop"}
 	for path, item := range c.doc.Root["paths"].(map[string]any) {
@@ -726,14 +738,14 @@ func (c *openAPIChecker) checkCommonErrors() {
 			if responses["400"] != nil {
 				c.expect(400, "invalid-request", name, arg, "", "X-Timeout-Ms: soon")
 			}
-			if responses["405"] != nil { // any other method
+			if responses["405"] != nil { // The path does not allow POST.
 				resp := c.send(http.MethodPost, strings.Replace(path, "{page}", "goroutine", 1), "", nil)
 				c.statusCounts[name][resp.Status]++
 				if err := c.doc.Check(openapitest.Answer{Method: http.MethodGet, Path: path, Status: resp.Status, Header: resp.Header, Body: resp.Body}); err != nil {
 					c.t.Error(err)
 				}
 			}
-			if responses["403"] != nil && method != "get" { // which changes nothing
+			if responses["403"] != nil && method != "get" { // GET changes nothing, so it may be cross-origin.
 				c.expect(403, "cross-origin-refused", name, arg, "", "Sec-Fetch-Site: cross-site")
 			}
 		}

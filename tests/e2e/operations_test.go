@@ -84,18 +84,24 @@ func operationsCommands(t *testing.T) []string {
 // selects the machine for the lines that follow, and each machine is a loopback address. Servers
 // keep running in the background, and the test stands in for systemctl.
 func TestOperations(t *testing.T) {
-	o := &operator{t: t, root: t.TempDir(), addressPrefix: clitest.LoopbackPrefix(), pathEnv: filepath.Dir(currentBinary(t)) + ":" + os.Getenv("PATH"), services: make(map[string]*process)}
+	o := &operator{
+		t:             t,
+		root:          t.TempDir(),
+		addressPrefix: clitest.LoopbackPrefix(),
+		pathEnv:       filepath.Dir(currentBinary(t)) + ":" + os.Getenv("PATH"),
+		services:      make(map[string]*process),
+	}
 	for _, line := range operationsCommands(t) {
 		o.runLine(line)
 	}
 	if len(o.services) != 6 || o.commandsRun < 12 {
-		t.Errorf("%d services and %d other commands: do the pages still look like that?", len(o.services), o.commandsRun)
+		t.Errorf("found %d services and %d other commands, want 6 and at least 12; have the pages changed?", len(o.services), o.commandsRun)
 	}
 	for _, p := range o.services {
-		if !p.isRunning() { // it was removed
+		if !p.isRunning() { // The node was removed.
 			continue
 		}
-		await.Eventually(t, p.id+" takes over that there is one gossip key again", clitest.Timeout, func() error {
+		await.Eventually(t, p.id+" has reloaded the single gossip key", clitest.Timeout, func() error {
 			if !strings.Contains(p.logTail(), "keys=1 ") {
 				return errors.New(p.logTail())
 			}
@@ -104,26 +110,27 @@ func TestOperations(t *testing.T) {
 	}
 }
 
-// operator follows the pages.
+// operator runs the commands from the operations pages.
 type operator struct {
 	t             *testing.T
-	root          string // replaces / of the machines
-	addressPrefix string // and this for 10.0.0.
+	root          string // replaces the root directory of the machines
+	addressPrefix string // replaces "10.0.0."
 	pathEnv       string
-	machine       string // the machine
+	machine       string // the machine on which commands run
 	services      map[string]*process
 	commandsRun   int
 }
 
 func (o *operator) runLine(line string) {
 	o.t.Helper()
-	text := strings.NewReplacer("10.0.0.", o.addressPrefix, "/etc/stockade", o.root+"/etc", "/var/backups", o.root, "/var/lib/stockade", filepath.Join(o.root, "data", o.machine)).Replace(line)
+	text := strings.NewReplacer("10.0.0.", o.addressPrefix, "/etc/stockade", o.root+"/etc",
+		"/var/backups", o.root, "/var/lib/stockade", filepath.Join(o.root, "data", o.machine)).Replace(line)
 	switch {
 	case strings.HasPrefix(line, "# on "):
 		o.machine = strings.TrimPrefix(line, "# on ")
 	case strings.HasPrefix(line, "export "):
 		name, v, _ := strings.Cut(strings.TrimPrefix(text, "export "), "=")
-		o.t.Setenv(name, v) // nodes and routers have a flag, which is stronger
+		o.t.Setenv(name, v) // The flags of nodes and routers take precedence.
 	case strings.HasPrefix(line, "stockade node "), strings.HasPrefix(line, "stockade router "):
 		p := &process{id: o.machine, dir: filepath.Join(o.root, "at", o.machine), args: strings.Fields(text)[1:]}
 		p.startWithCleanup(o.t)
@@ -134,8 +141,8 @@ func (o *operator) runLine(line string) {
 		o.commandsRun++
 		cmd := exec.Command("sh", "-c", text)
 		cmd.Env = append(os.Environ(), "PATH="+o.pathEnv)
-		if out, err := cmd.CombinedOutput(); err != nil { // once: an operator does not try it again either
-			o.t.Fatalf("%s: %v: %s", line, err, out)
+		if out, err := cmd.CombinedOutput(); err != nil { // An operator would not retry either.
+			o.t.Fatalf("the command %s failed: %v: %s", line, err, out)
 		}
 	}
 }
@@ -147,7 +154,7 @@ func (o *operator) systemctl(args []string) {
 	case "restart":
 		p.signal(o.t, syscall.SIGTERM)
 		if code := p.wait(o.t); code != 0 {
-			o.t.Errorf("%s ended with %d", p.id, code)
+			o.t.Errorf("%s exited with code %d after SIGTERM, want 0", p.id, code)
 		}
 		p.start(o.t)
 	case "stop":
@@ -158,6 +165,6 @@ func (o *operator) systemctl(args []string) {
 	case "start":
 		p.start(o.t)
 	default:
-		o.t.Fatalf("systemctl %v", args)
+		o.t.Fatalf("the test does not support systemctl %v", args)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"stockade/internal/testutil/clitest"
 )
 
-// recoveryTimeout is how soon after a trouble everybody must be served again.
+// recoveryTimeout is how soon after a fault all buyers must be served again.
 const recoveryTimeout = 10 * time.Second
 
 // These constants are how long a buyer waits for one response before closing the connection.
@@ -33,9 +33,9 @@ func TestOutage(t *testing.T) {
 	t.Run("burst at slow routers", testBurstAtSlowRouters)
 }
 
-// testBurstAtSlowRouters sends 15 seconds of work in a burst, from buyers who abandon an attempt as the client libraries
-// do. If HAProxy forwards requests that are abandoned or about to be, no attempt succeeds and the retries never end.
-// The routers are stubs with a fixed latency, so that their capacity does not depend on the machine.
+// testBurstAtSlowRouters sends 15 seconds of work in a burst, from buyers who abandon an attempt as the client
+// libraries do. If HAProxy forwards requests that are abandoned or about to be, no attempt succeeds and the retries
+// never end. The routers are stubs with a fixed latency, so that their capacity does not depend on the machine.
 func testBurstAtSlowRouters(t *testing.T) {
 	const (
 		freeSlots = 8 // Blocked requests occupy the others, so that little traffic overloads the routers.
@@ -100,7 +100,8 @@ func testAllNodesDown(t *testing.T) {
 	startAll(t, nodes)
 	waiting := s.waiting.Load()
 	took, err := s.waitUntilServed()
-	if t.Logf("%d buyers waited, and were served after %v", waiting, took); err != nil {
+	t.Logf("%d buyers waited, and were served after %v", waiting, took)
+	if err != nil {
 		t.Error(err)
 	}
 }
@@ -115,18 +116,19 @@ func throttle(ctx context.Context, p *process) {
 	}
 }
 
-// buyerLoad has buyers come through HAProxy at a steady pace, each with a connection of its own, as PHP makes them.
+// buyerLoad sends buyers through HAProxy at a steady rate. Each attempt uses a new connection, as in PHP.
 type buyerLoad struct {
 	client  *http.Client
 	url     string
 	sku     string
 	ctx     context.Context
 	running sync.WaitGroup
-	waiting atomic.Int64 // buyers who were refused, or have waited for a second, and have no unit yet
+	// waiting counts the buyers without a unit who had a failed attempt or have waited for a second.
+	waiting atomic.Int64
 	bought  atomic.Int64
 }
 
-// startBuyerLoad starts HAProxy on a host, and so many buyers a second.
+// startBuyerLoad starts HAProxy on a host, and sends the given number of buyers per second through it.
 func startBuyerLoad(t *testing.T, host, authority string, routers []*process, sku string, rate time.Duration) *buyerLoad {
 	t.Helper()
 	s := newBuyerLoad(t, startHAProxy(t, host, authority, routers), sku, longBuyerTimeout)
@@ -134,7 +136,7 @@ func startBuyerLoad(t *testing.T, host, authority string, routers []*process, sk
 	return s
 }
 
-// newBuyerLoad returns a queue without buyers. Its buyers stop when the test ends.
+// newBuyerLoad returns a load without buyers. Its buyers stop when the test ends.
 func newBuyerLoad(t *testing.T, front, sku string, timeout time.Duration) *buyerLoad {
 	t.Helper()
 	s := &buyerLoad{
@@ -157,18 +159,20 @@ func (l *buyerLoad) startArrivals(rate time.Duration) {
 	})
 }
 
-// buy asks until the buyer has a unit.
+// buy retries a reserve request until it succeeds or the test ends.
 func (l *buyerLoad) buy(key string) {
 	var late sync.Once
 	markWaiting := func() { late.Do(func() { l.waiting.Add(1) }) }
 	slowTimer := time.AfterFunc(time.Second, markWaiting)
 	for l.ctx.Err() == nil {
-		r, _ := http.NewRequestWithContext(l.ctx, http.MethodPost, l.url, strings.NewReader(`{"sku":"`+l.sku+`","quantity":1,"ttl_seconds":60}`)) // the URL is good
+		// The URL is valid.
+		r, _ := http.NewRequestWithContext(l.ctx, http.MethodPost, l.url, strings.NewReader(`{"sku":"`+l.sku+`","quantity":1,"ttl_seconds":60}`))
 		r.Header.Set("Content-Type", "application/json")
 		r.Header.Set("Idempotency-Key", key)
 		if resp, err := l.client.Do(r); err == nil {
 			_, _ = io.Copy(io.Discard, resp.Body)
-			if _ = resp.Body.Close(); resp.StatusCode == http.StatusCreated {
+			_ = resp.Body.Close()
+			if resp.StatusCode == http.StatusCreated {
 				break
 			}
 		}
@@ -181,14 +185,15 @@ func (l *buyerLoad) buy(key string) {
 	l.bought.Add(1)
 }
 
-// waitUntilServed waits until somebody has bought and nobody waits. It is an error if that takes longer than recoveryTimeout.
+// waitUntilServed waits until another buyer has succeeded and no buyer is waiting. It returns an error if that
+// takes longer than recoveryTimeout.
 func (l *buyerLoad) waitUntilServed() (took time.Duration, err error) {
 	began, bought := time.Now(), l.bought.Load()
 	for (l.waiting.Load() > 0 || l.bought.Load() == bought) && time.Since(began) < 6*recoveryTimeout {
 		<-time.After(50 * time.Millisecond)
 	}
 	if took = time.Since(began).Round(100 * time.Millisecond); took > recoveryTimeout {
-		err = fmt.Errorf("buyers have waited at the load balancer for %v more; %d still do", took, l.waiting.Load())
+		err = fmt.Errorf("buyers waited at the load balancer for %v after the fault, and %d are still waiting", took, l.waiting.Load())
 	}
 	return took, err
 }

@@ -12,12 +12,13 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// TestFileOwnedByRoot: a file that belongs to somebody else is not damaged.
+// TestFileOwnedByRoot checks that a node reports a file that belongs to another user as a permission problem, and
+// not as damage.
 func TestFileOwnedByRoot(t *testing.T) {
 	if _, err := exec.LookPath("setpriv"); err != nil || os.Geteuid() != 0 || testing.Short() {
 		t.Skip("starts a node as another user: needs root and setpriv, and no -short")
 	}
-	dir, err := os.MkdirTemp("/tmp", "stockade-") // where others can get
+	dir, err := os.MkdirTemp("/tmp", "stockade-") // Other users can reach this directory.
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,10 +34,13 @@ func TestFileOwnedByRoot(t *testing.T) {
 	p.program = filepath.Join(dir, "stockade")
 	p.commandPrefix = []string{"setpriv", "--reuid", "nobody", "--clear-groups"}
 	p.start(t)
-	if code, says := p.wait(t), p.logTail(); code != clitest.ExitError || !strings.Contains(says, "belongs to root") || !strings.Contains(says, "chown -R nobody") || strings.Contains(says, "move the") {
-		t.Errorf("it ends with %d: %s", code, says)
+	code := p.wait(t)
+	log := p.logTail()
+	if code != clitest.ExitError || !strings.Contains(log, "belongs to root") ||
+		!strings.Contains(log, "chown -R nobody") || strings.Contains(log, "move the") {
+		t.Errorf("the node exited with code %d, want code 1 and advice to run chown: %s", code, log)
 	}
 	if fault := clusterconfig.Fault(p.dataDir()); fault != nil {
-		t.Errorf("it keeps %+v", fault)
+		t.Errorf("the node recorded the fault %+v, want none", fault)
 	}
 }

@@ -23,20 +23,19 @@ import (
 	"stockade/router/api"
 )
 
-// shared is the cluster that tests use one after the other.
+// shared is the cluster that tests use in turn.
 var shared sharedCluster
 
 type sharedCluster struct {
 	nodes  []*process
-	usedBy map[string]bool // names of tests
+	usedBy map[string]bool // the names of the tests that have used the cluster
 }
 
-// sharedNodes gives a test a cluster of three nodes that sells from six shards. The test may
-// do to the processes what it likes: those that don't run are started for the next test. Its
-// SKUs and keys need names of their own.
+// sharedNodes returns the three nodes of a cluster with six active shards. The test may stop or kill them, because
+// stopped nodes are restarted for the next test. The test must use its own names for SKUs and idempotency keys.
 func sharedNodes(t *testing.T) []*process {
 	t.Helper()
-	if shared.usedBy[t.Name()] { // go test -count: its SKUs exist
+	if shared.usedBy[t.Name()] { // With go test -count, the test's SKUs already exist.
 		shared.shutDown()
 	}
 	if shared.nodes == nil {
@@ -59,25 +58,24 @@ func sharedNodes(t *testing.T) []*process {
 	return shared.nodes
 }
 
-// shutDown kills the nodes. The next test that asks for some gets others.
+// shutDown kills the nodes. The next call of sharedNodes creates a new cluster.
 func (c *sharedCluster) shutDown() {
 	for _, p := range c.nodes {
 		if p.isRunning() {
-			_ = p.cmd.Process.Kill() // it may just have ended
+			_ = p.cmd.Process.Kill() // The process may just have exited.
 			<-p.exited
 		}
 	}
 	*c = sharedCluster{}
 }
 
-// newNodes prepares the processes of a cluster of three nodes, each as on a machine of its
-// own.
+// newNodes prepares the processes of a cluster of three nodes, each with its own loopback address.
 func newNodes(dir string, args ...string) []*process {
 	network := clitest.LoopbackPrefix()
 	return []*process{newNode(dir, network, "1", args...), newNode(dir, network, "2", args...), newNode(dir, network, "3", args...)}
 }
 
-// newNode prepares the process of a node: of the first three, or one that joins them.
+// newNode prepares the process of node number n. Nodes 1 to 3 form the initial cluster, and others join it.
 func newNode(dir, network, n string, args ...string) *process {
 	p := &process{id: "n" + n, dir: filepath.Join(dir, "n"+n)}
 	p.args = append([]string{
@@ -87,7 +85,7 @@ func newNode(dir, network, n string, args ...string) *process {
 	return p
 }
 
-// startAll starts those that don't run, and waits until all are ready.
+// startAll starts the processes that are not running, and waits until all are ready.
 func startAll(t *testing.T, all []*process) {
 	t.Helper()
 	for _, p := range all {
@@ -102,21 +100,21 @@ func startAll(t *testing.T, all []*process) {
 
 type addresses = server.Addresses
 
-// process is a stockade with its addresses.
+// process is a stockade process that a test can start and stop repeatedly.
 type process struct {
 	addresses
 	id            string
-	program       string // of another version; "": this one
+	program       string // the path of the binary, or empty for the current version
 	args          []string
 	dir           string   // holds the log and the address file
-	commandPrefix []string // starts the program, such as on another machine
+	commandPrefix []string // a command that runs the binary, such as nsenter
 
 	cmd        *exec.Cmd
 	exited     chan struct{}
 	startTimes []time.Time
 }
 
-// start runs the process; ready waits for it.
+// start starts the process without waiting until it is ready.
 func (p *process) start(t *testing.T) {
 	t.Helper()
 	binary := cmp.Or(p.program, currentBinary(t))
@@ -134,7 +132,8 @@ func (p *process) start(t *testing.T) {
 	command := slices.Concat(p.commandPrefix, []string{binary}, p.args, []string{"--addr-file", addrs})
 	p.cmd = exec.Command(command[0], command[1:]...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	p.cmd.Env = append(os.Environ(), "TMPDIR="+p.dir) // so that leftovers of a killed dev are removed
+	// The leftovers of a killed "stockade dev" are removed with the directory.
+	p.cmd.Env = append(os.Environ(), "TMPDIR="+p.dir)
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -143,11 +142,12 @@ func (p *process) start(t *testing.T) {
 	go func() {
 		defer close(exited)
 		defer log.Close()
-		_ = cmd.Wait() // the caller that ended it checks the result
+		_ = cmd.Wait() // The caller that stops the process checks the exit code.
 	}()
 }
 
-// startWithCleanup runs the process for as long as the test, whose failure shows its log.
+// startWithCleanup starts the process, and kills it when the test ends. If the test fails, the end of the log is
+// shown.
 func (p *process) startWithCleanup(t *testing.T) {
 	t.Helper()
 	p.start(t)
@@ -161,7 +161,7 @@ func (p *process) startWithCleanup(t *testing.T) {
 	})
 }
 
-// isRunning reports whether the process was started and has not ended.
+// isRunning reports whether the process was started and has not exited.
 func (p *process) isRunning() bool {
 	select {
 	case <-p.exited:
@@ -171,15 +171,16 @@ func (p *process) isRunning() bool {
 	}
 }
 
-// waitUntilReady waits until the address file is there, which means that /readyz is 200.
+// waitUntilReady waits until the process has written its address file, which means that /readyz returns 200.
 func (p *process) waitUntilReady(t *testing.T) {
 	t.Helper()
 	await.Eventually(t, p.id+" is ready", clitest.Timeout, func() error {
 		if !p.isRunning() {
-			t.Fatalf("%s ended while starting:\n%s", p.id, p.logTail())
+			t.Fatalf("%s exited during startup:\n%s", p.id, p.logTail())
 		}
 		b, err := os.ReadFile(filepath.Join(p.dir, "addrs.json"))
-		if err != nil || p.HTTP != "" { // addresses stay the same after a restart, and clients read them
+		// Addresses do not change in a restart, and clients read them concurrently.
+		if err != nil || p.HTTP != "" {
 			return err
 		}
 		return json.Unmarshal(b, &p.addresses)
@@ -189,7 +190,7 @@ func (p *process) waitUntilReady(t *testing.T) {
 func (p *process) signal(t *testing.T, s os.Signal) {
 	t.Helper()
 	if err := p.cmd.Process.Signal(s); err != nil {
-		t.Errorf("%s: %v", p.id, err)
+		t.Errorf("sending a signal to %s failed: %v", p.id, err)
 	}
 }
 
@@ -200,18 +201,64 @@ func (p *process) kill(t *testing.T) {
 	<-p.exited
 }
 
-// wait waits until the process has ended, and returns its exit code.
+// wait waits until the process has exited, and returns its exit code.
 func (p *process) wait(t *testing.T) int {
 	t.Helper()
 	select {
 	case <-p.exited:
 	case <-time.After(clitest.Timeout):
-		t.Fatalf("%s does not end:\n%s", p.id, p.logTail())
+		t.Fatalf("timed out waiting for %s to exit:\n%s", p.id, p.logTail())
 	}
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// logTail is the end of what the process logged.
+// stop sends SIGTERM, as a service manager does, and expects the exit code 0.
+func (p *process) stop(t *testing.T) {
+	t.Helper()
+	p.signal(t, syscall.SIGTERM)
+	if code := p.wait(t); code != clitest.ExitOK {
+		t.Errorf("%s exited with code %d after SIGTERM, want 0", p.id, code)
+	}
+}
+
+// startVersion starts a process with the given binary, and waits until it is ready. An empty program selects the
+// current version.
+func (p *process) startVersion(t *testing.T, program string) {
+	t.Helper()
+	p.program = program
+	p.start(t)
+	p.waitUntilReady(t)
+}
+
+// restart stops a process gracefully, and starts it again with additional arguments.
+func (p *process) restart(t *testing.T, extraArgs ...string) {
+	t.Helper()
+	p.signal(t, syscall.SIGTERM)
+	if code := p.wait(t); code != clitest.ExitOK {
+		t.Errorf("%s exited with code %d after SIGTERM, want 0", p.id, code)
+	}
+	p.args = append(p.args, extraArgs...)
+	p.start(t)
+	p.waitUntilReady(t)
+}
+
+// startRouter starts a standalone router that runs until the test ends.
+func startRouter(t *testing.T, id string, args ...string) *process {
+	t.Helper()
+	p := newRouter(t, id, args...)
+	p.startWithCleanup(t)
+	p.waitUntilReady(t)
+	return p
+}
+
+// newRouter prepares the process of a router.
+func newRouter(t *testing.T, id string, args ...string) *process {
+	t.Helper()
+	host := clitest.LoopbackPrefix() + "1"
+	return &process{id: id, dir: t.TempDir(), args: append([]string{"router", "--id", id, "--http", host + ":8400", "--ops", host + ":8401"}, args...)}
+}
+
+// logTail returns the last 8 KiB of the process's log.
 func (p *process) logTail() string {
 	b, err := os.ReadFile(filepath.Join(p.dir, p.id+".log"))
 	if err != nil {
@@ -224,15 +271,15 @@ func (p *process) logTail() string {
 	return string(b)
 }
 
-// dataDir is where a node keeps its data.
+// dataDir returns the data directory of a node.
 func (p *process) dataDir() string { return filepath.Join(p.dir, "data") }
 
-// numberFromEnvOrSkip is a number from the environment. Without it the test is skipped, because it takes long;
-// a make target runs it.
+// numberFromEnvOrSkip returns the number in an environment variable. If the variable is not set, it skips the test
+// and names the make target that runs it.
 func numberFromEnvOrSkip(t *testing.T, env, target string) float64 {
 	t.Helper()
 	if os.Getenv(env) == "" {
-		t.Skipf("takes long: make %s", target)
+		t.Skipf("long test: run make %s", target)
 	}
 	return numberFromEnv(t, env, 0)
 }
@@ -245,12 +292,12 @@ func numberFromEnv(t *testing.T, env string, fallback float64) float64 {
 	}
 	n, err := strconv.ParseFloat(text, 64)
 	if err != nil {
-		t.Fatalf("%s: %v", env, err)
+		t.Fatalf("%s must be a number: %v", env, err)
 	}
 	return n
 }
 
-// sendWithRetries sends a request to one node after the other until one gives a final answer.
+// sendWithRetries sends a request to each node in turn, until a response has a status other than 429, 503 and 504.
 func sendWithRetries(nodes []*process, first int, limit time.Duration, send func(*process) (apitest.Response, error)) (apitest.Response, error) {
 	deadline := time.Now().Add(limit)
 	for i := first; ; i++ {
@@ -259,23 +306,23 @@ func sendWithRetries(nodes []*process, first int, limit time.Duration, send func
 			return resp, nil
 		}
 		if time.Now().After(deadline) {
-			return resp, errors.Join(fmt.Errorf("no answer within %v; last: %d %s", limit, resp.Status, resp.Body), err)
+			return resp, errors.Join(fmt.Errorf("no final response within %v; last attempt: %d %s", limit, resp.Status, resp.Body), err)
 		}
 	}
 }
 
-// reconcileStock reads the conservation proof of a SKU.
+// reconcileStock returns the stock reconciliation of a SKU, and fails the test unless it is balanced.
 func reconcileStock(t *testing.T, at addresses, sku string) (a api.Audit) {
 	t.Helper()
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, at.Ops, "/v1/skus/"+sku+"/audit", "", nil).Decode(t, &a)
 	if !a.Balanced {
-		t.Errorf("the audit of %s is not balanced: %v", sku, a.Problems)
+		t.Errorf("the stock reconciliation of %s is not balanced: %v", sku, a.Problems)
 	}
 	return a
 }
 
-// startServer runs a program of others for as long as the test, whose failure shows what it
-// said, and waits until a path of it answers.
+// startServer runs a command until the test ends, and waits until a GET request for path returns 200. If the test
+// fails, the command's output is shown.
 func startServer(t *testing.T, cmd *exec.Cmd, addr, path string) {
 	t.Helper()
 	output := new(strings.Builder)
@@ -285,12 +332,12 @@ func startServer(t *testing.T, cmd *exec.Cmd, addr, path string) {
 	}
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // it was killed
+		_ = cmd.Wait() // The process was killed.
 		if t.Failed() {
-			t.Logf("%s says:\n%s", cmd.Path, output)
+			t.Logf("output of %s:\n%s", cmd.Path, output)
 		}
 	})
-	await.Eventually(t, cmd.Path+" answers", clitest.Timeout, func() error {
+	await.Eventually(t, cmd.Path+" responds", clitest.Timeout, func() error {
 		resp, err := apitest.Call(http.MethodGet, addr, path, "", nil)
 		if err == nil && resp.Status != http.StatusOK {
 			err = fmt.Errorf("%d %s", resp.Status, resp.Body)

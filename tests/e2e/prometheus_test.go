@@ -29,7 +29,7 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// TestPrometheusFiles checks the files that users get, and that each alert fires when it should by made-up series.
+// TestPrometheusFiles validates the shipped Prometheus files, and tests the alerts against synthetic series.
 func TestPrometheusFiles(t *testing.T) {
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("promtool is not installed: make deps installs it")
@@ -39,9 +39,9 @@ func TestPrometheusFiles(t *testing.T) {
 	runPromtool(t, nil, "test", "rules", "alerts_test.yml")
 }
 
-// TestPrometheus has a real Prometheus watch a cluster with certificates and a router, by the files that users get.
-// First all processes are restarted one by one while the cluster sells out: no alert may fire, and the dashboard must
-// show exactly what was sold. Then they get the faults that raise alerts, from one router's to the end of all nodes.
+// TestPrometheus monitors a cluster with TLS and a router, using a real Prometheus and the shipped files. It first
+// restarts each process while a SKU sells out. No alert may fire, and the dashboard must show the exact sales. It
+// then injects the faults that must trigger alerts, from a restarting router to the loss of all nodes.
 func TestPrometheus(t *testing.T) {
 	numberFromEnvOrSkip(t, "ALERTS", "alerts")
 	w := startMonitoredCluster(t, newNodes(t.TempDir(), monitoredNodeArgs...), "")
@@ -50,7 +50,7 @@ func TestPrometheus(t *testing.T) {
 		do   func(*testing.T)
 	}{
 		{"a healthy sale", w.checkHealthySale}, {"a router that restarts", w.checkRouterRestartAlert}, {"a router that is cut off", w.checkRouterCutOffAlerts},
-		{"a damaged node", w.checkDamagedNodeAlerts}, {"a shop without a token", w.checkRejectedClientAlert}, {"one dies after the other", w.checkOutageAlerts},
+		{"a damaged node", w.checkDamagedNodeAlerts}, {"a shop without a token", w.checkRejectedClientAlert}, {"all nodes are killed", w.checkOutageAlerts},
 	} {
 		if !t.Run(step.name, step.do) {
 			return
@@ -58,32 +58,34 @@ func TestPrometheus(t *testing.T) {
 	}
 }
 
-// writeKubernetesJobConfig is a file with the job for pods, but for the search for these, which Debian's Prometheus has not.
+// writeKubernetesJobConfig writes a copy of the scrape job for Kubernetes, and returns its path. The copy omits pod
+// discovery, which Debian's Prometheus does not support.
 func writeKubernetesJobConfig(t *testing.T) string {
 	t.Helper()
 	text := testfile.Read(t, "../../deploy/kubernetes/prometheus.yml")
 	before, after, found := strings.Cut(text, "    kubernetes_sd_configs:\n      - role: pod\n        namespaces: {names: [stockade]}\n")
 	file := filepath.Join(t.TempDir(), "prometheus.yml")
 	if err := os.WriteFile(file, []byte(before+after), 0o600); err != nil || !found || !strings.Contains(before, "- job_name: stockade\n") {
-		t.Errorf("the job does not look for pods, or has another name than alerts ask for (%v)", err)
+		t.Errorf("want a job named stockade that discovers pods (error %v)", err)
 	}
 	return file
 }
 
-// monitoredCluster is a cluster that Prometheus watches. Its nodes have certificates and still let in who has none, as the
-// router does.
+// monitoredCluster is a cluster that Prometheus monitors. Its nodes have certificates, but also accept connections
+// without TLS, such as those of the router.
 type monitoredCluster struct {
 	*prometheusServer
 	nodes    []*process
 	router   *process
-	certsDir string // of the certificates
+	certsDir string
 	client   *http.Client
 }
 
-// monitoredNodeArgs are those of the nodes.
+// monitoredNodeArgs are the flags for the nodes of a monitoredCluster.
 var monitoredNodeArgs = []string{"--accept-plain", "--in-use", "6"}
 
-// more are targets beside the nodes and the router, and times are shorter ones than hurried has.
+// startMonitoredCluster starts the nodes, a router and Prometheus. extraTargets is YAML with more scrape targets.
+// The optional times are pairs of old and new text that take precedence over shortenedTimes.
 func startMonitoredCluster(t *testing.T, nodes []*process, extraTargets string, times ...string) *monitoredCluster {
 	t.Helper()
 	w := &monitoredCluster{nodes: nodes, certsDir: t.TempDir()}
@@ -93,7 +95,7 @@ func startMonitoredCluster(t *testing.T, nodes []*process, extraTargets string, 
 		p.startWithCleanup(t)
 	}
 	startAll(t, w.nodes)
-	host := clitest.LoopbackPrefix() + "1" // the same after each restart
+	host := clitest.LoopbackPrefix() + "1" // The address must stay the same across restarts.
 	w.router = startRouter(t, "r1", "--http", host+":8400", "--ops", host+":8401",
 		"--initial-cluster", w.nodes[0].args[slices.Index(w.nodes[0].args, "--initial-cluster")+1])
 	tls, err := certs.ForClient(filepath.Join(w.certsDir, "n1"))
@@ -110,17 +112,17 @@ func startMonitoredCluster(t *testing.T, nodes []*process, extraTargets string, 
 	return w
 }
 
-// runAdminCommand runs a command at the first node, and gives what it prints.
+// runAdminCommand runs a stockade command against the first node, and returns its standard output.
 func (w *monitoredCluster) runAdminCommand(t *testing.T, args ...string) string {
 	t.Helper()
 	r := runCommand(t, append(args, "--ops-url", "https://"+w.nodes[0].Ops, "--certs", filepath.Join(w.certsDir, "n1"))...)
 	if r.Code != clitest.ExitOK {
-		t.Errorf("%v: %s%s", args, r.Stdout, r.Stderr)
+		t.Errorf("the command %v failed: %s%s", args, r.Stdout, r.Stderr)
 	}
 	return r.Stdout
 }
 
-// waitForAlert waits for an alert with these labels.
+// waitForAlert waits until an alert with the given labels is firing.
 func (w *monitoredCluster) waitForAlert(t *testing.T, alert, labels string) {
 	t.Helper()
 	w.waitForValue(t, fmt.Sprintf(`ALERTS{alertstate="firing", alertname=%q, %s}`, alert, labels), "")
@@ -141,7 +143,7 @@ func (w *monitoredCluster) checkHealthySale(t *testing.T) {
 			w.waitForValue(t, `max(stockade_failure_tolerance)`, "1")
 		}
 		waitForReservations(t, sold, stock)
-		checkAllQueries(t, w.prometheusServer) // while buyers are refused
+		checkAllQueries(t, w.prometheusServer) // Buyers are being rejected at this point.
 	})
 	if sold != stock {
 		t.Errorf("%d of %d units were sold", sold, stock)
@@ -151,7 +153,7 @@ func (w *monitoredCluster) checkHealthySale(t *testing.T) {
 		w.waitForValue(t, findPanel(t, "stockade-sale", panel).Queries[0].Expr, want)
 	}
 	w.waitForValue(t, `sum(stockade_watched_units{sku="sale", state="reserved"})`, fmt.Sprint(stock))
-	w.waitForValue(t, `max(stockade_backup_timestamp_seconds) > 0`, "") // the restarts have not forgotten it
+	w.waitForValue(t, `max(stockade_backup_timestamp_seconds) > 0`, "") // The timestamp survives the restarts.
 	if fired, err := w.query(`count_over_time(ALERTS{alertstate="firing"}[10m])`); err != nil || len(fired) > 0 {
 		t.Errorf("these alerts fired in a healthy cluster: %v (%v)", fired, err)
 	}
@@ -167,7 +169,7 @@ func (w *monitoredCluster) checkRouterRestartAlert(t *testing.T) {
 	w.waitForAlert(t, "StockadeRestarts", fmt.Sprintf("instance=%q", w.router.Ops))
 }
 
-// checkRouterCutOffAlerts has the nodes let in nobody without a certificate any more.
+// checkRouterCutOffAlerts makes the nodes require certificates, which locks the router out.
 func (w *monitoredCluster) checkRouterCutOffAlerts(t *testing.T) {
 	for _, p := range w.nodes {
 		i := slices.Index(p.args, "--accept-plain")
@@ -175,11 +177,12 @@ func (w *monitoredCluster) checkRouterCutOffAlerts(t *testing.T) {
 		p.restart(t)
 	}
 	w.waitForAlert(t, "StockadeCutOff", fmt.Sprintf("instance=%q", w.router.Ops))
-	w.waitForAlert(t, "StockadeShardWithoutLeader", `shard="0"`) // it is the only router
+	w.waitForAlert(t, "StockadeShardWithoutLeader", `shard="0"`) // There is no other router.
 	w.router.kill(t)
 }
 
-// checkDamagedNodeAlerts damages the log of a node. It does not start until that was moved away, and is told of for so long.
+// checkDamagedNodeAlerts corrupts the write-ahead log of a node. The node must not start, and its alert must fire,
+// until the log is moved away.
 func (w *monitoredCluster) checkDamagedNodeAlerts(t *testing.T) {
 	p := w.nodes[2]
 	p.signal(t, syscall.SIGTERM)
@@ -188,13 +191,14 @@ func (w *monitoredCluster) checkDamagedNodeAlerts(t *testing.T) {
 	corruptFile(t, filepath.Join(journal, "000001.log"), 4096)
 	p.start(t)
 	if p.wait(t) == clitest.ExitOK {
-		t.Error("it starts with a damaged log")
+		t.Error("the node exited with code 0 despite a damaged log, want an error")
 	}
 	w.waitForAlert(t, "StockadeNodeDamaged", `node="n3"`)
 	w.waitForAlert(t, "StockadeDown", fmt.Sprintf("instance=%q", p.Ops))
 	w.waitForAlert(t, "StockadeNoneMayFail", "")
-	if status := w.runAdminCommand(t, "cluster", "status"); !strings.Contains(status, "Node n3 exited to avoid returning incorrect results: ") || strings.Contains(status, "systemctl start") {
-		t.Errorf("cluster status does not say why, or that a start would help: %s", status)
+	status := w.runAdminCommand(t, "cluster", "status")
+	if !strings.Contains(status, "Node n3 exited to avoid returning incorrect results: ") || strings.Contains(status, "systemctl start") {
+		t.Errorf("want cluster status to give the reason and not to suggest a restart, got: %s", status)
 	}
 	if err := os.Rename(journal, journal+"-damaged"); err != nil {
 		t.Fatal(err)
@@ -205,7 +209,7 @@ func (w *monitoredCluster) checkDamagedNodeAlerts(t *testing.T) {
 	w.waitForValue(t, `count(count_over_time(ALERTS{alertname="StockadeInvariantViolated"}[10m])) or vector(0)`, "0")
 }
 
-// checkRejectedClientAlert has a shop go on without a token.
+// checkRejectedClientAlert sends requests without a token or a client certificate.
 func (w *monitoredCluster) checkRejectedClientAlert(t *testing.T) {
 	anonymous := *w
 	transport := w.client.Transport.(*http.Transport).Clone()
@@ -214,7 +218,7 @@ func (w *monitoredCluster) checkRejectedClientAlert(t *testing.T) {
 	anonymous.withFailingRequests(t, func() { w.waitForAlert(t, "StockadeShopRefused", "") })
 }
 
-// corruptFile changes some bytes of a file.
+// corruptFile overwrites a few bytes of a file at an offset.
 func corruptFile(t *testing.T, path string, offset int64) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -237,11 +241,11 @@ func (w *monitoredCluster) checkOutageAlerts(t *testing.T) {
 		}
 	})
 	w.nodes[0].kill(t)
-	w.waitForAlert(t, "StockadeShardWithoutLeader", `shard=""`) // all of them
+	w.waitForAlert(t, "StockadeShardWithoutLeader", `shard=""`) // The alert covers all shards.
 	w.waitForAlert(t, "StockadeBackupOld", "")
 }
 
-// withFailingRequests sends reservations to a node that can't take them until meanwhile is over.
+// withFailingRequests calls during while it sends reserve requests that the first node cannot serve.
 func (w *monitoredCluster) withFailingRequests(t *testing.T, during func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -258,16 +262,16 @@ func (w *monitoredCluster) withFailingRequests(t *testing.T, during func()) {
 	during()
 }
 
-// sendFailingReserve sends a reservation with a short deadline.
+// sendFailingReserve sends a reserve request with a short timeout, and ignores the response.
 func (w *monitoredCluster) sendFailingReserve(ctx context.Context) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+w.nodes[0].HTTP+"/v1/reservations", strings.NewReader(`{"sku":"sale","quantity":1}`))
 	if err != nil {
-		panic(err) // invalid URL
+		panic(err) // The URL is invalid.
 	}
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("X-Timeout-Ms", "20")
 	if resp, err := w.client.Do(r); err == nil {
-		_ = resp.Body.Close() // the metrics have the status
+		_ = resp.Body.Close() // The metrics record the status.
 	}
 }
 
@@ -287,8 +291,8 @@ func findPanel(t *testing.T, uid, title string) dashboards.Panel {
 	return dashboards.Panel{}
 }
 
-// checkAllQueries runs every query: those of panels and rules must return values, those of alerts
-// must parse.
+// checkAllQueries runs every shipped query. The queries of panels and recording rules must return values, and those
+// of alerts must be valid.
 func checkAllQueries(t *testing.T, p *prometheusServer) {
 	t.Helper()
 	queries := 0
@@ -307,27 +311,27 @@ func checkAllQueries(t *testing.T, p *prometheusServer) {
 		if r.Record != "" {
 			p.waitForValue(t, r.Expr, "")
 		} else if _, err := p.queryValues(r.Expr); err != nil {
-			t.Errorf("%s: %v", r.Alert, err)
+			t.Errorf("the query of the alert %s failed: %v", r.Alert, err)
 		}
 	}
 	t.Logf("%d queries", queries)
 }
 
-// runPromtool has it check something of what users get, or what it reads.
+// runPromtool runs promtool with the given input, in the directory of the shipped Prometheus files.
 func runPromtool(t *testing.T, stdin []byte, args ...string) {
 	t.Helper()
 	cmd := exec.Command("promtool", args...)
 	cmd.Dir, cmd.Stdin = alertrules.Dir, bytes.NewReader(stdin)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("promtool %v: %v\n%s", args, err, out)
+		t.Errorf("promtool %v failed: %v\n%s", args, err, out)
 	}
 }
 
 // prometheusServer is a running Prometheus.
 type prometheusServer struct{ addr string }
 
-// shortenedTimes are the times in the files for Prometheus, and what they are in tests: long enough for a busy machine,
-// which can't hurry as much.
+// shortenedTimes has pairs of a duration in the shipped Prometheus files and its replacement in tests. The
+// replacements are still long enough for a busy machine.
 var shortenedTimes = []string{
 	"_interval: 5s", "_interval: 1s",
 	"for: 10s", "for: 3s", "for: 30s", "for: 4s", "for: 1m", "for: 6s", "for: 2m", "for: 6s", "for: 5m", "for: 8s",
@@ -336,8 +340,8 @@ var shortenedTimes = []string{
 	"behind_seconds > 60", "behind_seconds > 6", "lag_entries) > 512", "lag_entries) > 100",
 }
 
-// startPrometheus starts one with the configuration that users get, but for its times, and with files of the
-// cluster beside it.
+// startPrometheus starts Prometheus with the shipped configuration, to which it applies times. It writes the given
+// files next to that configuration.
 func startPrometheus(t *testing.T, files map[string]string, times *strings.Replacer) *prometheusServer {
 	t.Helper()
 	dir := t.TempDir()
@@ -358,13 +362,13 @@ func startPrometheus(t *testing.T, files map[string]string, times *strings.Repla
 	return p
 }
 
-// waitForValue waits until a query has this one value, or, for "", any.
+// waitForValue waits until a query returns the single value want. If want is empty, any values are accepted.
 func (p *prometheusServer) waitForValue(t *testing.T, expr, want string) {
 	t.Helper()
 	await.Eventually(t, fmt.Sprintf("%s is %q", expr, want), clitest.Timeout, func() error {
 		got, err := p.queryValues(expr)
 		if err == nil && (len(got) == 0 || want != "" && !slices.Equal(got, []string{want})) {
-			err = fmt.Errorf("it is %v", got)
+			err = fmt.Errorf("the values are %v", got)
 		}
 		return err
 	})

@@ -28,8 +28,8 @@ import (
 	"stockade/router/diagnose"
 )
 
-// TestRareAlerts gives a cluster that sells the faults that take long or can't be had otherwise, each for its alert.
-// TestPrometheus has those that matter most.
+// TestRareAlerts injects faults that are slow or hard to cause into a cluster under load, and expects the alert for
+// each. TestPrometheus covers the most important alerts.
 func TestRareAlerts(t *testing.T) {
 	numberFromEnvOrSkip(t, "ALERTS", "alerts")
 	r := &rareAlertsCluster{machines: &machines{t: t, addressPrefix: clitest.LoopbackPrefix()}}
@@ -47,13 +47,15 @@ func TestRareAlerts(t *testing.T) {
 		name string
 		do   func(*testing.T)
 	}{
-		{"a certificate ends, and nobody takes events", func(t *testing.T) {
+		{"a certificate expires, and events are not delivered", func(t *testing.T) {
 			startStalledSink(t, r.monitoredCluster, sink)
 			shortenCertificate(t, filepath.Join(r.monitoredCluster.certsDir, "ca.key"), filepath.Join(r.monitoredCluster.certsDir, "n2"))
 			r.waitForAlert(t, "StockadeEventsBehind", fmt.Sprintf("instance=%q", sink))
 			r.waitForAlert(t, "StockadeCertificateEnds", fmt.Sprintf("instance=%q", r.nodes[1].Ops))
 		}},
-		{"a clock is wrong", r.checkClockSkewAlert}, {"a fault of the program", r.checkPanicAlert}, {"a node stands still", r.checkFollowerBehindAlert},
+		{"a clock is wrong", r.checkClockSkewAlert},
+		{"a handler panics", r.checkPanicAlert},
+		{"a node is paused", r.checkFollowerBehindAlert},
 		{"a snapshot hangs", r.checkOldSnapshotAlert},
 	}
 	reserveWithClient(t, client.Config{Nodes: []string{r.nodes[0].HTTP, r.nodes[1].HTTP}, FixedNodes: true}, "rare", func(*atomic.Int64) {
@@ -61,11 +63,11 @@ func TestRareAlerts(t *testing.T) {
 			t.Run(step.name, step.do)
 		}
 	})
-	t.Run("a crowd, and slow disks", r.checkSlowDiskAlerts)
-	t.Run("a shard is gone while others work", r.checkLostShardStrandsNoStock)
+	t.Run("overload with slow disks", r.checkSlowDiskAlerts)
+	t.Run("a shard loses its quorum", r.checkLostShardStrandsNoStock)
 }
 
-// rareAlertsCluster is the cluster that has them: three nodes, and two that come later.
+// rareAlertsCluster is the cluster of TestRareAlerts. It starts with three nodes, and two more join later.
 type rareAlertsCluster struct {
 	*monitoredCluster
 	*machines
@@ -78,7 +80,8 @@ func (r *rareAlertsCluster) checkClockSkewAlert(t *testing.T) {
 }
 
 func (r *rareAlertsCluster) checkPanicAlert(t *testing.T) {
-	r.waitForValue(t, fmt.Sprintf("stockade_http_panics_total{instance=%q}", r.nodes[0].Ops), "0") // or there is no increase
+	// Prometheus must see a zero to detect an increase.
+	r.waitForValue(t, fmt.Sprintf("stockade_http_panics_total{instance=%q}", r.nodes[0].Ops), "0")
 	defer redirectFunction(t, r.nodes[0], diagnose.Of, "faultPanic")()
 	_, _ = apitest.Call(http.MethodGet, r.nodes[0].Ops, "/console/stream", "", nil)
 	r.waitForAlert(t, "StockadePanic", fmt.Sprintf("instance=%q", r.nodes[0].Ops))
@@ -90,8 +93,8 @@ func (r *rareAlertsCluster) checkFollowerBehindAlert(t *testing.T) {
 	r.waitForAlert(t, "StockadeFollowerBehind", `peer="n3"`)
 }
 
-// checkOldSnapshotAlert has a disk make no new directories, while writes to the files that are there go on. Healthy shards take a
-// snapshot each minute here.
+// checkOldSnapshotAlert makes the creation of directories hang on one node, while writes to existing files
+// continue. In this test, a healthy shard takes a snapshot every minute.
 func (r *rareAlertsCluster) checkOldSnapshotAlert(t *testing.T) {
 	on := r.nodes[1]
 	r.waitForValue(t, fmt.Sprintf("min(stockade_snapshot_timestamp_seconds{instance=%q}) > 0", on.Ops), "")
@@ -99,8 +102,8 @@ func (r *rareAlertsCluster) checkOldSnapshotAlert(t *testing.T) {
 	r.waitForAlert(t, "StockadeSnapshotOld", fmt.Sprintf("instance=%q", on.Ops))
 }
 
-// checkSlowDiskAlerts has each sync take a fifth of a second while a crowd comes, and while more holds end than fit into
-// so few log entries.
+// checkSlowDiskAlerts makes each fsync take 200 ms during an overload. Meanwhile, more reservations expire than the
+// few log entries can process.
 func (r *rareAlertsCluster) checkSlowDiskAlerts(t *testing.T) {
 	reserveThousands(t, r.nodes[0], api.ReserveRequest{SKU: "rare", Quantity: 1, BuyerID: "crowd", TTLSeconds: 30}, 300)
 	for _, p := range r.nodes {
@@ -112,7 +115,8 @@ func (r *rareAlertsCluster) checkSlowDiskAlerts(t *testing.T) {
 	r.waitForAlert(t, "StockadeExpiryLag", "")
 }
 
-// checkLostShardStrandsNoStock ends two of five nodes: what others have for the shards that lose their majority waits.
+// checkLostShardStrandsNoStock kills two of five nodes. Messages for the shards without a quorum then wait in the
+// outboxes. They carry no units, so the alert for stranded stock must not fire.
 func (r *rareAlertsCluster) checkLostShardStrandsNoStock(t *testing.T) {
 	createCertificates(t, r.monitoredCluster.certsDir, r.allNodes[3:])
 	for _, p := range r.allNodes[3:] {
@@ -134,7 +138,7 @@ func (r *rareAlertsCluster) checkLostShardStrandsNoStock(t *testing.T) {
 		}
 	}
 	left := r.nodes[slices.IndexFunc(r.nodes, func(p *process) bool { return !slices.Contains(lost, p.id) })]
-	for i := range 12 { // that one is paused is told to all shards, by the one that has its policy
+	for i := range 12 { // The anchor shard sends each pause to all other shards.
 		go func() {
 			sku := fmt.Sprint("/v1/skus/new-", i)
 			_, _ = apitest.Call(http.MethodPut, left.Ops, sku, "", map[string]any{"on_hand": 1})
@@ -142,11 +146,11 @@ func (r *rareAlertsCluster) checkLostShardStrandsNoStock(t *testing.T) {
 		}()
 	}
 	r.waitForValue(t, `max(min_over_time(stockade_shard_outbox_messages[20s])) > 0`, "")
-	r.waitForValue(t, `count(ALERTS{alertname="StockadeStockStranded"}) or vector(0)`, "0") // these carry no units
+	r.waitForValue(t, `count(ALERTS{alertname="StockadeStockStranded"}) or vector(0)`, "0")
 }
 
-// startOverload has many callers reserve a thousand units at once, all for the same buyer and so from one shard, until the
-// function that it returns is called.
+// startOverload starts many callers that send batches of 1,000 reservations. All are for the same buyer, so they go
+// to one shard. The returned function stops the callers.
 func (r *rareAlertsCluster) startOverload(t *testing.T) (end func()) {
 	t.Helper()
 	var over atomic.Bool
@@ -154,9 +158,9 @@ func (r *rareAlertsCluster) startOverload(t *testing.T) (end func()) {
 	for range 40 {
 		all.Go(func() {
 			for !over.Load() {
-				testCase := api.ReserveRequest{SKU: "rare", Quantity: 1, BuyerID: "crowd", TTLSeconds: 5}
-				_, _ = apitest.Call(http.MethodPost, r.nodes[0].HTTP, "/v1/reservations/batch", "", batchOfThousand(testCase))
-				<-time.After(100 * time.Millisecond) // a refusal comes at once
+				single := api.ReserveRequest{SKU: "rare", Quantity: 1, BuyerID: "crowd", TTLSeconds: 5}
+				_, _ = apitest.Call(http.MethodPost, r.nodes[0].HTTP, "/v1/reservations/batch", "", batchOfThousand(single))
+				<-time.After(100 * time.Millisecond) // A rejection returns immediately.
 			}
 		})
 	}
@@ -166,7 +170,7 @@ func (r *rareAlertsCluster) startOverload(t *testing.T) (end func()) {
 	}
 }
 
-// startStalledSink brings events to a webhook that does not answer.
+// startStalledSink starts an event sink whose webhook is unreachable.
 func startStalledSink(t *testing.T, w *monitoredCluster, metrics string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -178,12 +182,12 @@ func startStalledSink(t *testing.T, w *monitoredCluster, metrics string) {
 		"--state", filepath.Join(dir, "state"), "--target", w.nodes[0].HTTP, "--metrics", metrics), metrics, "/metrics")
 }
 
-// shortenCertificate replaces a process's certificate by one that ends in ten minutes, which is less than fourteen of
-// the test's days.
+// shortenCertificate replaces a process's certificate with one that expires in ten minutes. With shortenedTimes,
+// that is less than the 14 days of the alert.
 func shortenCertificate(t *testing.T, authority, dir string) {
 	t.Helper()
 	file := filepath.Join(dir, "tls.crt")
-	ca, errCA := tls.LoadX509KeyPair(authority, authority) // it has both
+	ca, errCA := tls.LoadX509KeyPair(authority, authority) // The file contains the certificate and the key.
 	own, errOwn := tls.LoadX509KeyPair(file, filepath.Join(dir, "tls.key"))
 	if err := errors.Join(errCA, errOwn); err != nil {
 		t.Fatal(err)

@@ -13,9 +13,9 @@ import (
 	"stockade/router/api"
 )
 
-// TestDataFromFirstRelease goes on with what the released version has left: data directories, a backup, and what
-// "cluster recover" saves of a directory. What that version has sold and forgotten is returned by totals; what is
-// forgotten later has left a receipt.
+// TestDataFromFirstRelease continues with data that the first release wrote: data directories, a backup, and the
+// output of "cluster recover". A sale that the release had purged is returned against the SKU's totals. A sale that
+// is purged after the upgrade leaves a receipt.
 func TestDataFromFirstRelease(t *testing.T) {
 	old := firstRelease.binaryPath(t)
 	t.Parallel()
@@ -26,13 +26,13 @@ func TestDataFromFirstRelease(t *testing.T) {
 	early.stop(t)
 	early.startVersion(t, "")
 	finishUpgrade(t, early)
-	apitest.ReserveOne(t, early.HTTP, "drop", "next") // receipts begin with the next entry of the shard
+	apitest.ReserveOne(t, early.HTTP, "drop", "next") // Receipts start with the next log entry of the shard.
 
 	waitForPurge(t, late, neighbor)
 	held := apitest.ReserveOne(t, late.HTTP, "drop", "held").ID
 	backup, recovered := filepath.Join(dir, "a.backup"), filepath.Join(dir, "b.backup")
 	if out, err := exec.Command(old, "backup", "--to", backup, "--ops-url", "http://"+late.Ops).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("the backup with the first release failed: %v: %s", err, out)
 	}
 	late.stop(t)
 	runCommand(t, "cluster", "recover", filepath.Join(late.dataDir(), "n1"), "--to", recovered, "--give-up").Expect(t, clitest.ExitOK)
@@ -46,7 +46,7 @@ func TestDataFromFirstRelease(t *testing.T) {
 	}
 	for _, p := range all {
 		if again := apitest.ReserveOne(t, p.HTTP, "drop", "held").ID; again != held {
-			t.Errorf("%s: the key had reservation %s, and has %s", p.id, held, again)
+			t.Errorf("%s: the key created reservation %s, but its retry returned %s", p.id, held, again)
 		}
 		expectReturnStatus(t, p, purged, "", http.StatusNotFound)
 		expectReturnStatus(t, p, purged, "one", http.StatusOK)
@@ -55,18 +55,19 @@ func TestDataFromFirstRelease(t *testing.T) {
 	}
 	waitForPurge(t, early, receiptNeighbor)
 	if again := apitest.ReserveOne(t, early.HTTP, "drop", "sold").ID; again != receipt {
-		t.Errorf("the order of reservation %s got another one: %s", receipt, again)
+		t.Errorf("the key created reservation %s, but its retry returned %s", receipt, again)
 	}
 	expectReturnStatus(t, early, receipt, "", http.StatusOK)
 	expectReturnStatus(t, early, receipt, "more", http.StatusBadRequest)
 	for _, p := range append(all, early) {
 		if a := reconcileStock(t, p.addresses, "drop"); a.OnHand != 10 || a.Reserved != 1 || a.Committed != 0 {
-			t.Errorf("%s: %+v", p.id, a)
+			t.Errorf("%s: the stock is %+v, want 10 units on hand, 1 reserved and none committed", p.id, a)
 		}
 	}
 }
 
-// startSingleNode starts a cluster of one node that forgets as soon as it may.
+// startSingleNode starts a cluster of one node with the shortest retention period. An empty program selects the
+// current version.
 func startSingleNode(t *testing.T, dir, id, program string) *process {
 	t.Helper()
 	host := clitest.LoopbackPrefix() + "1"
@@ -80,8 +81,8 @@ func startSingleNode(t *testing.T, dir, id, program string) *process {
 	return p
 }
 
-// sellOne sells a unit, and returns the id of its reservation, and of one that is not sold. Their records go together, with
-// others that are made next.
+// sellOne confirms a reservation of one unit, and then fills its block of records with short reservations. It
+// returns the IDs of the sale and of one short reservation, which are purged together.
 func sellOne(t *testing.T, p *process) (sold, neighbor string) {
 	t.Helper()
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, p.Ops, "/v1/skus/drop", "", map[string]any{"on_hand": 10})
@@ -97,10 +98,10 @@ func sellOne(t *testing.T, p *process) (sold, neighbor string) {
 	return sold, made.Results[0].Reservation.ID
 }
 
-// waitForPurge waits until the record of a reservation that was not sold is gone.
+// waitForPurge waits until the record of an unconfirmed reservation has been purged.
 func waitForPurge(t *testing.T, p *process, id string) {
 	t.Helper()
-	await.Eventually(t, "the retention is over", 3*clitest.Timeout, func() error {
+	await.Eventually(t, "the reservation is purged", 3*clitest.Timeout, func() error {
 		a, err := apitest.Call(http.MethodGet, p.HTTP, "/v1/reservations/"+id, "", nil)
 		if err == nil && a.Status != http.StatusNotFound {
 			err = fmt.Errorf("%d", a.Status)
@@ -109,9 +110,9 @@ func waitForPurge(t *testing.T, p *process, id string) {
 	})
 }
 
-// expectReturnStatus sends back one unit.
+// expectReturnStatus returns one unit of a reservation, and checks the status of the response.
 func expectReturnStatus(t *testing.T, p *process, id, key string, want int) {
 	t.Helper()
-	testCase := api.ReturnRequest{Lines: []api.Line{{SKU: "drop", Quantity: 1}}}
-	apitest.MustCall(t, want, http.MethodPost, p.HTTP, "/v1/reservations/"+id+"/return", key, testCase)
+	single := api.ReturnRequest{Lines: []api.Line{{SKU: "drop", Quantity: 1}}}
+	apitest.MustCall(t, want, http.MethodPost, p.HTTP, "/v1/reservations/"+id+"/return", key, single)
 }

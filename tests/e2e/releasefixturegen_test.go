@@ -100,7 +100,7 @@ func writeReleaseFixture(t *testing.T, r *release) {
 	dir := t.TempDir()
 	backup := exec.Command(node.program, "backup", "--to", filepath.Join(dir, fixtureBackup), "--ops-url", "http://"+node.Ops)
 	if out, err := backup.CombinedOutput(); err != nil {
-		t.Fatalf("backup: %v: %s", err, out)
+		t.Fatalf("the backup with the release failed: %v: %s", err, out)
 	}
 	node.stop(t)
 	manifest.StoppedAt = time.Now().UTC()

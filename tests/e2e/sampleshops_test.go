@@ -28,8 +28,9 @@ import (
 	"stockade/router/api"
 )
 
-// TestSampleShops buys in the sample shop of each client, through a proxy that loses answers and gives its own. What a buyer is told
-// must be true at that moment, and in the end the books must be equal. SHOP_ORDERS says how many orders there are.
+// TestSampleShops places orders in the sample shop of each client, through a proxy that loses responses and returns
+// its own errors. Each status that a buyer sees must be true at that moment, and the final stock must match those
+// statuses. SHOP_ORDERS sets the number of orders.
 func TestSampleShops(t *testing.T) {
 	nodes := sharedNodes(t)
 	needClients(t)
@@ -64,25 +65,25 @@ func TestSampleShops(t *testing.T) {
 					defer transport.CloseIdleConnections()
 					for n := made.Add(1); n <= int64(orders) && !t.Failed(); n = made.Add(1) {
 						if err := s.buy(transport); err != nil {
-							t.Errorf("order %d: %v", n, err)
+							t.Errorf("order %d failed: %v", n, err)
 						}
 					}
 				})
 			}
 			buyers.Wait()
 			after := mugs()
-			t.Logf("%d orders, %d requests; units by what buyers were told last: %v", orders, proxy.requestCount(), s.unitsByStatus)
+			t.Logf("%d orders, %d requests; units by the last status that buyers saw: %v", orders, proxy.requestCount(), s.unitsByStatus)
 			if held, sold := after.Reserved-before.Reserved, after.Committed-before.Committed; held != s.unitsByStatus["held"] || sold != s.unitsByStatus["paid"] {
-				t.Errorf("%d units are held, and %d sold", held, sold)
+				t.Errorf("the cluster has %d reserved and %d sold units, want the totals that buyers saw", held, sold)
 			}
 			if s.unitsByStatus["refused"] == 0 || s.unitsByStatus["refunded"] == 0 || s.unitsByStatus["to wait"] == 0 {
-				t.Error("something did not happen")
+				t.Error("want at least one rejection, one refund and one request to wait")
 			}
 		})
 	}
 }
 
-// shopBuyers is what the buyers of a shop do and are told.
+// shopBuyers simulates the buyers of a sample shop, and counts the statuses that they see.
 type shopBuyers struct {
 	t                  *testing.T
 	pageURL, adminAddr string
@@ -99,9 +100,10 @@ var (
 	}
 )
 
-// buy is a new buyer who orders up to three mugs; most pay, some give them back, and some click twice.
+// buy simulates a new buyer who orders up to three mugs. Most buyers pay, some ask for a refund, and some submit a
+// form twice.
 func (s *shopBuyers) buy(transport *http.Transport) error {
-	cookies, _ := cookiejar.New(nil) // never fails
+	cookies, _ := cookiejar.New(nil) // New never fails.
 	browser := &http.Client{Transport: transport, Jar: cookies}
 	page, err := s.loadPage(browser, nil)
 	key := orderOnPage.FindStringSubmatch(page)
@@ -124,16 +126,16 @@ func (s *shopBuyers) buy(transport *http.Transport) error {
 				form = nil
 			}
 		}
-		at, _ := url.Parse(s.pageURL) // it was asked for
+		at, _ := url.Parse(s.pageURL) // The URL was already used successfully.
 		if actual, err := s.actualStatus(key[1], cookies.Cookies(at)[0].Value); err != nil || actual != status {
-			return fmt.Errorf("after %s it is told %s, and is %s: %w", action, status, actual, err)
+			return fmt.Errorf("after %s, the page shows %s, but the order is %s: %w", action, status, actual, err)
 		}
 	}
 	s.countUnits(status, units)
 	return nil
 }
 
-// loadPage posts a form, or without one loads the page.
+// loadPage posts a form and returns the resulting page. If form is nil, it only loads the page.
 func (s *shopBuyers) loadPage(browser *http.Client, form url.Values) (string, error) {
 	method := http.MethodPost
 	if form == nil {
@@ -148,7 +150,7 @@ func (s *shopBuyers) loadPage(browser *http.Client, form url.Values) (string, er
 	return string(a.Body), err
 }
 
-// actualStatus asks the cluster what an order is.
+// actualStatus returns the status of an order according to the cluster.
 func (s *shopBuyers) actualStatus(key, cookie string) (string, error) {
 	var found api.ReservationPage
 	a, err := apitest.Call(http.MethodGet, s.adminAddr, fmt.Sprintf("/v1/reservations?key=%s&buyer=%x", key, sha256.Sum256([]byte(cookie))), "", nil)
@@ -170,7 +172,8 @@ func (s *shopBuyers) countUnits(what string, units int64) {
 	s.unitsByStatus[what] += units
 }
 
-// TestPythonAsyncCancellation: asyncio gives up a call that waits for a unit, and then the unit comes.
+// TestPythonAsyncCancellation cancels an asyncio call that waits for a unit, and then releases that unit. The
+// client must cancel the resulting reservation.
 func TestPythonAsyncCancellation(t *testing.T) {
 	node := sharedNodes(t)[0]
 	needClients(t)
@@ -188,12 +191,12 @@ asyncio.run(main())`))
 	var found api.ReservationPage
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, node.Ops, "/v1/reservations?buyer=gives-up&ended=1", "", nil).Decode(t, &found)
 	if len(found.Data) != 1 || found.Data[0].Status != api.StatusCanceled {
-		t.Errorf("the buyer has %+v", found.Data)
+		t.Errorf("the buyer has the reservations %+v, want one that is canceled", found.Data)
 	}
 }
 
-// TestPostgresShop has the worker of the TypeScript client bring a delivery on sale, and a sale into the shop's tables.
-// It follows all events from the first on, so the cluster is its own.
+// TestPostgresShop checks that the sample worker of the TypeScript client restocks a SKU from the shop's tables,
+// and writes a reservation to them. The worker reads all events from the start, so the test uses its own cluster.
 func TestPostgresShop(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
@@ -205,8 +208,8 @@ func TestPostgresShop(t *testing.T) {
 	if err := os.CopyFS(f.dir+"/client", os.DirFS(filepath.Join(clientsDir, "typescript"))); err != nil {
 		t.Fatal(err)
 	}
-	f.run("cd client/worker && npm install", nil) // downloads, for as long as that takes; so npm start has all
-	await.Eventually(t, "PostgreSQL answers", clitest.Timeout, func() error {
+	f.run("cd client/worker && npm install", nil) // The download has no timeout here, unlike the later steps.
+	await.Eventually(t, "PostgreSQL accepts connections", clitest.Timeout, func() error {
 		c, err := pgx.Connect(t.Context(), db.url)
 		if err == nil {
 			err = c.Close(t.Context())
@@ -220,7 +223,7 @@ func TestPostgresShop(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		_ = syscall.Kill(-worker.Process.Pid, syscall.SIGTERM) // npm and what it has started
+		_ = syscall.Kill(-worker.Process.Pid, syscall.SIGTERM) // This stops npm and its child processes.
 		_ = worker.Wait()
 	})
 	expectQuery := func(sql, want string) {

@@ -30,7 +30,7 @@ type scenarioDriver struct {
 type scenarioRun struct {
 	Scenario string                 `json:"scenario"`
 	Prefix   string                 `json:"prefix"` // replaces "@" in paths, keys and bodies
-	Format   format.Version         `json:"format"` // that the cluster used at the start of the run
+	Format   format.Version         `json:"format"` // the cluster's format at the start of the run
 	Done     int                    `json:"done"`   // the number of completed steps
 	Values   map[string]string      `json:"values"` // replace "$name" in paths and bodies
 	Stock    map[string]stockTotals `json:"stock"`  // the expected stock of each SKU
@@ -179,7 +179,8 @@ func (r *scenarioRun) mustSucceed(line, key, body string) recordedCall {
 	return c
 }
 
-// post sends a POST request with a new idempotency key. The request must succeed, and is retried before each later step.
+// post sends a POST request with a new idempotency key. The request must succeed, and is retried before each later
+// step.
 func (r *scenarioRun) post(path, body string) recordedCall {
 	r.driver.t.Helper()
 	c := r.mustSucceed("POST "+path, fmt.Sprintf("@key-%d", len(r.Keyed)), body)

@@ -13,23 +13,22 @@ import (
 	"stockade/router/api"
 )
 
-// progressReadTimeout limits one look at the cluster, which takes a second while a node is down.
+// progressReadTimeout limits one read of the cluster status, which takes a second while a node is down.
 const progressReadTimeout = 3 * time.Second
 
-// shardProgressTracker reports whether each shard makes progress, by how many commands its leader has
-// applied. A campaign gives every shard something to do: a third of its orders are for a
-// SKU that never runs short, with keys spread over all shards. The zero value is ready for
-// use by one goroutine.
+// shardProgressTracker detects whether each shard makes progress, from the number of commands that its leader has
+// applied. A campaign keeps every shard busy, because a third of its orders are for a SKU that never runs out, and
+// their keys are spread over all shards. The zero value is ready for use by one goroutine.
 type shardProgressTracker struct {
-	maxApplied map[int]uint64 // most commands ever seen of each shard
-	baseline   map[int]uint64 // commands when its leader was first seen since begin
+	maxApplied map[int]uint64 // the highest count ever seen, by shard
+	baseline   map[int]uint64 // the count at the first read after resetBaseline
 }
 
 func (s *shardProgressTracker) resetBaseline() { s.baseline = map[int]uint64{} }
 
-// readApplied asks one node after the other for the number of commands that the leader of each
-// shard has applied. Shards whose leader does not answer are left out: a replica that
-// catches up would look like progress.
+// readApplied returns the number of commands that the leader of each shard has applied, from the first node that
+// responds. It omits shards whose leader does not respond, because a follower that catches up would look like
+// progress.
 func (s *shardProgressTracker) readApplied(nodes []*process) (applied map[int]uint64, err error) {
 	if s.maxApplied == nil {
 		s.maxApplied, s.baseline = map[int]uint64{}, map[int]uint64{}
@@ -52,11 +51,11 @@ func (s *shardProgressTracker) readApplied(nodes []*process) (applied map[int]ui
 	return nil, err
 }
 
-// record takes what a node knows of the leaders.
+// record returns the command count of each shard's leader in a cluster status, and updates maxApplied.
 func (s *shardProgressTracker) record(view *api.Cluster) (applied map[int]uint64) {
 	applied = map[int]uint64{}
 	for _, shard := range view.Shards {
-		s.maxApplied[shard.Shard] = max(s.maxApplied[shard.Shard], 0) // adds the shard
+		s.maxApplied[shard.Shard] = max(s.maxApplied[shard.Shard], 0) // This adds the shard to the map.
 		for _, r := range shard.Replicas {
 			if shard.Leader != nil && r.Node == *shard.Leader {
 				applied[shard.Shard] = r.Applied
@@ -67,8 +66,8 @@ func (s *shardProgressTracker) record(view *api.Cluster) (applied map[int]uint64
 	return applied
 }
 
-// checkProgress is nil when each shard has applied commands since begin. Everything ever seen
-// counts, since a new leader starts with the shard's earlier commands.
+// checkProgress returns nil if every shard has applied commands since resetBaseline. A shard must exceed every
+// count that was seen earlier, because a restarted leader first replays old commands.
 func (s *shardProgressTracker) checkProgress(nodes []*process) error {
 	known := map[int]uint64{}
 	for shard, n := range s.maxApplied {
@@ -83,18 +82,18 @@ func (s *shardProgressTracker) checkProgress(nodes []*process) error {
 		before, seen := s.baseline[shard]
 		switch {
 		case !led:
-			err = errors.Join(err, fmt.Errorf("shard %d has no leader that answers", shard))
+			err = errors.Join(err, fmt.Errorf("shard %d has no responding leader", shard))
 		case !seen:
 			s.baseline[shard] = max(n, known[shard])
-			err = errors.Join(err, fmt.Errorf("shard %d is there", shard))
+			err = errors.Join(err, fmt.Errorf("shard %d was read for the first time", shard))
 		case n <= before:
-			err = errors.Join(err, fmt.Errorf("shard %d has applied %d commands, as before", shard, n))
+			err = errors.Join(err, fmt.Errorf("shard %d has still applied only %d commands", shard, n))
 		}
 	}
 	return err
 }
 
-// TestShardProgressTracker: a shard without progress must be noticed among others.
+// TestShardProgressTracker checks that the tracker notices a single shard without progress.
 func TestShardProgressTracker(t *testing.T) {
 	leader, view := "n1", api.Cluster{Shards: []api.Shard{{Shard: 0}, {Shard: 1}}}
 	replicas := func(shard int, appliedCounts ...uint64) {
@@ -114,30 +113,30 @@ func TestShardProgressTracker(t *testing.T) {
 	expect := func(what string, wantProgress bool) {
 		t.Helper()
 		if err := tracker.checkProgress(nodes); (err == nil) != wantProgress {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: checkProgress returned %v, want progress: %v", what, err, wantProgress)
 		}
 	}
 	tracker.resetBaseline()
 	if err := tracker.checkProgress(nodes[:1]); err == nil {
-		t.Error("it works, and nobody answers")
+		t.Error("checkProgress returned nil although no node responds, want an error")
 	}
 	replicas(0, 10, 9)
-	expect("the first look, with a shard without a leader", false)
+	expect("the first read, with a leaderless shard", false)
 	replicas(1, 20, 20)
-	expect("the first look at shard 1", false)
+	expect("the first read of shard 1", false)
 	expect("nothing has changed", false)
 	replicas(0, 11, 9)
-	expect("shard 0 alone goes on", false)
+	expect("only shard 0 advances", false)
 	replicas(1, 20, 25)
-	expect("a replica of shard 1 that does not lead goes on", false)
+	expect("a follower of shard 1 advances", false)
 	replicas(1, 21, 20)
-	expect("both go on", true)
+	expect("both shards advance", true)
 	tracker.resetBaseline()
 	replicas(0, 5) // a leader that has just started
-	expect("the first look since", false)
+	expect("the first read after the reset", false)
 	replicas(0, 11)
 	replicas(1, 22)
-	expect("shard 0 has what it had", false)
+	expect("shard 0 has only caught up", false)
 	replicas(0, 12)
 	expect("both have more", true)
 	view.Shards, tracker = nil, shardProgressTracker{}

@@ -15,22 +15,22 @@ import (
 )
 
 const (
-	shortTTLSeconds = 600     // seconds: over in the morning
+	shortTTLSeconds = 600     // expires during the night
 	longTTLSeconds  = 432_000 // five days
 	longAgo         = "1999-12-31T00:00:00Z"
 )
 
 var customers = []string{"ann", "bob", "eve"}
 
-// randomCustomer is one of them, who is known in this shop only.
+// randomCustomer returns a random buyer ID that only this shop uses.
 func (s *modelShop) randomCustomer() string {
 	return s.name + "-" + customers[s.rand.IntN(len(customers))]
 }
 
-// shopActions are what people do in a shop all day, and how often.
+// shopActions lists the actions of a shop, each with its relative frequency.
 var shopActions = []struct {
-	often int
-	do    func(*modelShop)
+	weight int
+	do     func(*modelShop)
 }{
 	{5, (*modelShop).createOrder}, {2, (*modelShop).retryReserve}, {2, (*modelShop).changeCart}, {1, (*modelShop).changeBuyer}, {1, (*modelShop).extend},
 	{1, (*modelShop).cancelRandomOrder}, {4, (*modelShop).confirmRandomOrder}, {3, (*modelShop).ship}, {3, (*modelShop).returnUnits}, {1, (*modelShop).shipSoldBefore},
@@ -39,11 +39,12 @@ var shopActions = []struct {
 	{2, (*modelShop).createAnyOfOrder}, {2, (*modelShop).exchange},
 }
 
-// runRandomAction does one of them. What is short is delivered then, and what is paused is soon sold again.
+// runRandomAction runs one of the shopActions. It then restocks any shortfall, and resumes each paused SKU with a
+// probability of one in four.
 func (s *modelShop) runRandomAction() {
 	var all []func(*modelShop)
 	for _, a := range shopActions {
-		all = append(all, slices.Repeat([]func(*modelShop){a.do}, a.often)...)
+		all = append(all, slices.Repeat([]func(*modelShop){a.do}, a.weight)...)
 	}
 	all[s.rand.IntN(len(all))](s)
 	s.restockShortfalls()
@@ -54,7 +55,8 @@ func (s *modelShop) runRandomAction() {
 	}
 }
 
-// newKey makes a key that does not tell its time, or one that does. That may be yesterday, when the order was written.
+// newKey returns a new idempotency key. Half of the keys are UUIDv7 values, whose timestamp is now or one night
+// ago.
 func (s *modelShop) newKey(word string) string {
 	s.keyCount++
 	if s.rand.IntN(2) == 0 {
@@ -63,13 +65,13 @@ func (s *modelShop) newKey(word string) string {
 	return fmt.Sprint(s.name, "-", word, "-", s.keyCount)
 }
 
-// timedKey is a UUIDv7 of some time ago.
+// timedKey returns a UUIDv7 with the given age.
 func (s *modelShop) timedKey(age time.Duration) string {
 	ms := s.now().Add(-age).UnixMilli()
 	return fmt.Sprintf("%08x-%04x-7%03x-8%03x-%012x", ms>>16, ms&0xffff, s.rand.IntN(1<<12), s.rand.IntN(1<<12), s.rand.Int64N(1<<48))
 }
 
-// randomOrder picks an order; nil if there are none.
+// randomOrder returns a random order that satisfies match, or nil if there is none.
 func (s *modelShop) randomOrder(match func(*modelOrder) bool) *modelOrder {
 	var all []*modelOrder
 	for _, o := range s.orders {
@@ -85,7 +87,7 @@ func (s *modelShop) randomOrder(match func(*modelOrder) bool) *modelOrder {
 
 func (s *modelShop) randomSKU() *modelSKU { return s.skus[s.rand.IntN(len(s.skus))] }
 
-// randomCart is some lines, in the order of their names.
+// randomCart returns at least one random line, sorted by SKU.
 func (s *modelShop) randomCart() (lines []api.Line) {
 	for len(lines) == 0 {
 		for _, g := range s.skus {
@@ -97,7 +99,7 @@ func (s *modelShop) randomCart() (lines []api.Line) {
 	return lines
 }
 
-// randomPart is some of what there is; nil if there is nothing.
+// randomPart returns a random, non-empty part of the given lines. It returns nil if there are no lines.
 func (s *modelShop) randomPart(all []api.Line) (lines []api.Line) {
 	for len(lines) == 0 && len(all) > 0 {
 		for _, l := range all {
@@ -109,7 +111,7 @@ func (s *modelShop) randomPart(all []api.Line) (lines []api.Line) {
 	return lines
 }
 
-// createOrder begins an order. The time of some is soon over.
+// createOrder creates an order with a random cart. One in six orders expires after a second.
 func (s *modelShop) createOrder() {
 	o := &modelOrder{key: s.newKey("order"), cart: s.randomCart(), ttlSeconds: shortTTLSeconds, endedDay: s.day}
 	if s.rand.IntN(6) == 0 {
@@ -122,7 +124,7 @@ func (s *modelShop) createOrder() {
 	s.sendReserve(o)
 }
 
-// reserveRequest is the one that begins an order.
+// reserveRequest returns the reserve request of the order, for the given cart.
 func (o *modelOrder) reserveRequest(cart []api.Line) shopRequest {
 	body := map[string]any{"lines": cart, "ttl_seconds": o.ttlSeconds}
 	if o.originalBuyer != "" {
@@ -139,9 +141,10 @@ func (o *modelOrder) statusInReplay() api.Status {
 	return o.status
 }
 
-// sendReserve sends the first request of an order, which may have been sent before.
+// sendReserve sends the reserve request of an order, for the first time or as a retry, and checks the response.
 func (s *modelShop) sendReserve(o *modelOrder) {
-	if o.cart[0].InParts() { // it is filled by the numbers of refusals, which may be this old
+	// The router fills such a line from the figures in rejections, which can be this old.
+	if o.cart[0].InParts() {
 		<-time.After(allocator.MaxCutAge * time.Millisecond)
 	}
 	got := s.send(o.reserveRequest(o.cart))
@@ -149,7 +152,7 @@ func (s *modelShop) sendReserve(o *modelOrder) {
 	case s.failed:
 	case o.status != "" && !s.mayBePurged(o), o.status != "" && got.ID == o.id:
 		if now := cmp.Or(got.StatusNow, got.Status); got.ID != o.id || now != o.statusInReplay() {
-			s.fail("the same order again is %s %s, and it was %v", got.ID, now, o)
+			s.fail("the retry of the reserve request returned %s %s, want the order %v", got.ID, now, o)
 		}
 	default:
 		*o = modelOrder{key: o.key, originalBuyer: o.originalBuyer, buyer: o.originalBuyer, cart: o.cart, ttlSeconds: o.ttlSeconds, endedDay: s.day, revision: 1}
@@ -159,7 +162,7 @@ func (s *modelShop) sendReserve(o *modelOrder) {
 		}
 		code := s.rejectionCode(o, o.originalBuyer, o.cart)
 		for end := time.Now().Add(settleTimeout); code == "" && s.activeShards > 1 && got.code == "insufficient-stock" && time.Now().Before(end); {
-			got = s.send(o.reserveRequest(o.cart)) // units have just come back, to another shard
+			got = s.send(o.reserveRequest(o.cart)) // The units may just have been released in another shard.
 		}
 		if s.expectCode(got, code); code == "" && !s.failed {
 			o.id = got.ID
@@ -171,8 +174,8 @@ func (s *modelShop) sendReserve(o *modelOrder) {
 	}
 }
 
-// retryReserve repeats the first request of an order, whatever has become of it. When the cart was changed since, the shop may
-// know only the new one, and is told which order it is.
+// retryReserve retries the reserve request of a random order, whatever its state. If the cart has changed since, it
+// sometimes sends the current cart. That request must be rejected with an error that names the reservation.
 func (s *modelShop) retryReserve() {
 	o := s.randomOrder(func(*modelOrder) bool { return true })
 	if o == nil {
@@ -185,11 +188,11 @@ func (s *modelShop) retryReserve() {
 	}
 	got := s.send(o.reserveRequest(now))
 	if s.expectCode(got, "idempotency-key-reused"); !strings.Contains(string(got.body), o.id) {
-		s.fail("it is not told that the order is %v", o)
+		s.fail("the error does not name the reservation of the order %v", o)
 	}
 }
 
-// waitForExpiry waits until the time of an order is over.
+// waitForExpiry waits until the reservation of an order has expired, and updates the model.
 func (s *modelShop) waitForExpiry(o *modelOrder) {
 	err := await.Poll(clitest.Timeout, func() error {
 		got := s.sendWithRetries(shopRequest{method: http.MethodGet, path: "/v1/reservations/" + o.id}, 0, false)
@@ -198,12 +201,14 @@ func (s *modelShop) waitForExpiry(o *modelOrder) {
 		}
 		return nil
 	})
-	if o.status = api.StatusExpired; err != nil {
-		s.fail("%v does not expire: %v", o, err)
+	o.status = api.StatusExpired
+	if err != nil {
+		s.fail("the order %v did not expire: %v", o, err)
 	}
 }
 
-// requestBuilder is a message about an order.
+// requestBuilder returns a function that builds a request for an operation on the order. The function uses the
+// reservation ID that the order has when it is called.
 func (o *modelOrder) requestBuilder(op, key string, match int64, body map[string]any) func() shopRequest {
 	return func() shopRequest {
 		return shopRequest{
@@ -213,17 +218,19 @@ func (o *modelOrder) requestBuilder(op, key string, match int64, body map[string
 	}
 }
 
+// rejectionByStatus gives the error code for an operation that the status of a reservation forbids.
 var rejectionByStatus = map[api.Status]string{
 	api.StatusCanceled: "reservation-canceled", api.StatusConfirmed: "reservation-confirmed", api.StatusExpired: "reservation-expired",
 	"": "reservation-not-found",
 }
 
-// randomRevision is the one that an order has, an older one, or mostly none.
+// randomRevision returns a revision for If-Match: usually 0 for none, and otherwise the current or the previous
+// one.
 func (s *modelShop) randomRevision(o *modelOrder) int64 {
 	return []int64{0, 0, 0, o.revision, max(1, o.revision-1)}[s.rand.IntN(5)]
 }
 
-// changeCart sends another cart, that may have a line with 0.
+// changeCart changes an order to a random cart, which can have a line with the quantity 0.
 func (s *modelShop) changeCart() {
 	lines := s.randomCart()
 	if gone := s.randomSKU().sku; quantityOf(lines, gone) == 0 {
@@ -232,10 +239,11 @@ func (s *modelShop) changeCart() {
 	s.change(lines, "")
 }
 
-// changeBuyer gives the cart of a guest to a customer.
+// changeBuyer assigns an order to a buyer, as when a guest logs in.
 func (s *modelShop) changeBuyer() {
 	buyerID := s.randomCustomer()
-	if s.activeShards > 1 { // what such a buyer has in other shards is not known here, so it is nothing
+	// A shard cannot see the buyer's units in other shards, so use a buyer without any.
+	if s.activeShards > 1 {
 		s.keyCount++
 		buyerID = fmt.Sprint(s.name, "-new-", s.keyCount)
 	}
@@ -274,7 +282,7 @@ func (s *modelShop) change(lines []api.Line, buyer string) {
 	}})
 }
 
-// confirmRandomOrder confirms an order, or a part of it, also when its time is over or it was paid before.
+// confirmRandomOrder confirms all or part of a random order, which may be expired or already confirmed.
 func (s *modelShop) confirmRandomOrder() {
 	o := s.randomOrder(func(o *modelOrder) bool { return o.id != "" })
 	if o == nil {
@@ -326,7 +334,7 @@ func (s *modelShop) confirm(o *modelOrder, lines []api.Line, match int64, body m
 	}})
 }
 
-// cancelRandomOrder gives an order up, which its buyer may do at any time.
+// cancelRandomOrder cancels a random order in any state, except for a sale that was returned completely.
 func (s *modelShop) cancelRandomOrder() {
 	if o := s.randomOrder(func(o *modelOrder) bool { return o.id != "" && (!o.isConfirmed() || o.totalUnits() > 0) }); o != nil {
 		s.cancelOrder(o)
@@ -335,7 +343,7 @@ func (s *modelShop) cancelRandomOrder() {
 
 func (s *modelShop) cancelOrder(o *modelOrder) {
 	m := o.requestBuilder("cancel", "", 0, map[string]any{})
-	if s.rand.IntN(3) == 0 { // by who never learned the id
+	if s.rand.IntN(3) == 0 { // Cancel by key, like a client that never received the ID.
 		m = func() shopRequest {
 			body := map[string]any{"idempotency_key": o.key}
 			if o.originalBuyer != "" {
@@ -355,7 +363,7 @@ func (s *modelShop) cancelOrder(o *modelOrder) {
 	}})
 }
 
-// extend gives a buyer more time.
+// extend extends the reservation of a random order to longTTLSeconds.
 func (s *modelShop) extend() {
 	o := s.randomOrder(func(o *modelOrder) bool { return o.id != "" })
 	if o == nil {
@@ -370,7 +378,8 @@ func (s *modelShop) extend() {
 	}})
 }
 
-// enqueue keeps a note. Most are told at once, and some when others are.
+// enqueue records an operation for later retries. It sends three in four operations immediately. The others are
+// first sent by a later retry.
 func (s *modelShop) enqueue(op *shopOperation) {
 	op.day = s.day
 	s.operations = append(s.operations, op)
@@ -379,17 +388,19 @@ func (s *modelShop) enqueue(op *shopOperation) {
 	}
 }
 
-// retryRandomOperation tells something that may be long known.
+// retryRandomOperation sends a random earlier operation again, however old it is.
 func (s *modelShop) retryRandomOperation() {
 	if len(s.operations) == 0 {
 		return
 	}
-	if op := s.operations[s.rand.IntN(len(s.operations))]; op.order == nil || op.order.id != "" { // else it was forgotten, and then refused
+	// An order has no ID if it was purged and its retry was rejected.
+	if op := s.operations[s.rand.IntN(len(s.operations))]; op.order == nil || op.order.id != "" {
 		s.sendAndCheck(op)
 	}
 }
 
-// randomEventTime is a time in a night after some day, or now; and the field that tells it.
+// randomEventTime returns a function that gives the time of a stock movement. That is usually the current time. If
+// timed is true, it can be a time in a past night after the given day, which is then added to body as happened_at.
 func (s *modelShop) randomEventTime(day int, timed bool, body map[string]any) func() time.Time {
 	if !timed || day >= s.day || s.rand.IntN(2) == 0 {
 		return s.now
@@ -399,7 +410,8 @@ func (s *modelShop) randomEventTime(day int, timed bool, body map[string]any) fu
 	return func() time.Time { return at }
 }
 
-// randomOrderEventTime is when for something that an order had to be sold for.
+// randomOrderEventTime is like randomEventTime, for a shipment or a return. A past time is never before the order's
+// confirmation.
 func (s *modelShop) randomOrderEventTime(o *modelOrder, body map[string]any) func() time.Time {
 	timed := o.isConfirmed()
 	for sku := range o.lines {
@@ -408,7 +420,8 @@ func (s *modelShop) randomOrderEventTime(o *modelOrder, body map[string]any) fun
 	return s.randomEventTime(o.endedDay, timed, body)
 }
 
-// randomNightTime is some full second in the night after a day. Facts have even ones, and counts odd ones.
+// randomNightTime returns a random whole second in the night after a day. Stock movements use even seconds and
+// inventory counts use odd seconds, so they never coincide.
 func (s *modelShop) randomNightTime(day, odd int) time.Time {
 	return s.nightStarts[day].Add(time.Duration(s.rand.IntN(3600)*2+odd) * time.Second).UTC()
 }

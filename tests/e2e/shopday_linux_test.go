@@ -24,34 +24,34 @@ import (
 )
 
 const (
-	defaultShopDays   = 2 // SHOP_DAYS asks for more
+	defaultShopDays   = 2 // SHOP_DAYS overrides this.
 	shopDaysEnv       = "SHOP_DAYS"
 	shopCount         = 10
 	shopActionsPerDay = 80
 
-	nightDuration = 12 * time.Hour // longer than the retention
+	nightDuration = 12 * time.Hour // longer than the retention period
 
-	// settleTimeout limits how long messages between shards are on their way.
+	// settleTimeout limits how long messages between shards may take.
 	settleTimeout = 15 * time.Second
 )
 
-// TestShopDay has small shops sell through one cluster for some days, with one selling shard and with three. Each does at random
-// what people do in shops and warehouses, and sends much of it again: at once, to another node, later, and on the next days, when
-// the retention is over. Meanwhile nodes are killed. The books of each shop say what every answer must be, and what there is, to
-// the unit. Waiting lists, backorders and bundles are left out.
+// TestShopDay simulates several days of small shops that share one cluster, once with one active shard and once
+// with three. Each shop performs random shop and warehouse operations while nodes are killed. It retries many of
+// them: concurrently, on another node, later, and on the following days, after the retention period. A model of
+// each shop predicts every response and the exact stock. Waitlists, backorders and bundles are not covered.
 //
-// For a night all nodes are killed, and started with clocks that are half a day ahead: log time goes by these when no node has
-// run on.
+// To simulate a night, the test kills all nodes and restarts them with clocks that are 12 hours ahead. Log time
+// follows the wall clocks if all nodes were down.
 func TestShopDay(t *testing.T) {
 	if runtime.GOARCH != "amd64" {
-		t.Skip("sets the clocks of processes, by code for amd64")
+		t.Skip("patches the clocks of processes with machine code for amd64")
 	}
 	seed := chooseSeed(t)
 	days := int(numberFromEnv(t, shopDaysEnv, defaultShopDays))
-	t.Logf("again: %s=%d %s=%d go test -count=1 -run '^%s$' ./tests/e2e", testseed.Env, seed, shopDaysEnv, days, t.Name())
+	t.Logf("to repeat: %s=%d %s=%d go test -count=1 -run '^%s$' ./tests/e2e", testseed.Env, seed, shopDaysEnv, days, t.Name())
 	for _, activeShards := range []int{1, 3} {
-		t.Run(fmt.Sprint(activeShards, " selling"), func(t *testing.T) {
-			t.Parallel() // nodes that start and elect leaders leave the processors idle
+		t.Run(fmt.Sprint(activeShards, " active shards"), func(t *testing.T) {
+			t.Parallel() // The CPU is idle while nodes start and elect leaders.
 			s := newShopCluster(t, seed, activeShards)
 			for day := range days {
 				if day > 0 {
@@ -64,21 +64,26 @@ func TestShopDay(t *testing.T) {
 	}
 }
 
-// shopCluster is a cluster with the shops that sell through it.
+// shopCluster is a cluster with the shops that use it.
 type shopCluster struct {
 	t            *testing.T
 	rand         *rand.Rand
 	nodes        []*process
-	activeShards int           // shards
-	clockOffset  time.Duration // of the nodes' clocks before that of this machine
-	nightStarts  []time.Time   // when each began
+	activeShards int
+	clockOffset  time.Duration // how far the nodes' clocks are ahead of this machine's
+	nightStarts  []time.Time
 	shops        []*modelShop
 	requestCount atomic.Int64
 }
 
 func newShopCluster(t *testing.T, seed uint64, activeShards int) *shopCluster {
 	t.Helper()
-	s := &shopCluster{t: t, rand: rand.New(rand.NewPCG(seed, 0)), activeShards: activeShards, nodes: newNodes(t.TempDir(), "--in-use", strconv.Itoa(activeShards), "--timer-slack", "0")}
+	s := &shopCluster{
+		t:            t,
+		rand:         rand.New(rand.NewPCG(seed, 0)),
+		activeShards: activeShards,
+		nodes:        newNodes(t.TempDir(), "--in-use", strconv.Itoa(activeShards), "--timer-slack", "0"),
+	}
 	t.Cleanup(func() {
 		for _, p := range s.nodes {
 			if p.isRunning() {
@@ -89,12 +94,17 @@ func newShopCluster(t *testing.T, seed uint64, activeShards int) *shopCluster {
 	s.startNodes()
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, s.nodes[0].Ops, "/v1/skus/crowd", "", map[string]any{"on_hand": 1_000_000})
 	for i := range shopCount {
-		s.shops = append(s.shops, &modelShop{shopCluster: s, name: fmt.Sprint("shop", i), rand: rand.New(rand.NewPCG(seed, uint64(i+1))), responseCounts: map[string]int{}})
+		s.shops = append(s.shops, &modelShop{
+			shopCluster:    s,
+			name:           fmt.Sprint("shop", i),
+			rand:           rand.New(rand.NewPCG(seed, uint64(i+1))),
+			responseCounts: map[string]int{},
+		})
 	}
 	return s
 }
 
-// startNodes starts the nodes that don't run, with the clocks of the others.
+// startNodes starts the nodes that are not running, and sets their clocks ahead by clockOffset.
 func (s *shopCluster) startNodes() {
 	s.t.Helper()
 	for _, p := range s.nodes {
@@ -113,7 +123,7 @@ func (s *shopCluster) startNodes() {
 	startAll(s.t, s.nodes)
 }
 
-// runDay is a day in all shops, while nodes are killed.
+// runDay runs one day in all shops, while it kills and restarts random nodes.
 func (s *shopCluster) runDay(day int) {
 	s.t.Helper()
 	var open sync.WaitGroup
@@ -131,9 +141,9 @@ func (s *shopCluster) runDay(day int) {
 		}
 		s.startNodes()
 		busy := s.requestCount.Load() + shopCount*shopActionsPerDay/3
-		await.Eventually(s.t, "the shops go on", 2*clitest.Timeout, func() error {
+		await.Eventually(s.t, "the shops make progress", 2*clitest.Timeout, func() error {
 			if left.Load() > 0 && s.requestCount.Load() < busy {
-				return errors.New("they stand still")
+				return errors.New("the shops have sent too few requests")
 			}
 			return nil
 		})
@@ -141,7 +151,8 @@ func (s *shopCluster) runDay(day int) {
 	open.Wait()
 }
 
-// runNight ends a day. In the morning everything is forgotten that may be.
+// runNight ends a day, and advances the clocks by nightDuration. It returns when every record that can be purged
+// has been purged.
 func (s *shopCluster) runNight() {
 	s.t.Helper()
 	s.forEachShop((*modelShop).endOpenOrders)
@@ -154,7 +165,7 @@ func (s *shopCluster) runNight() {
 	s.clockOffset += nightDuration
 	s.startNodes()
 	for _, id := range last {
-		await.Eventually(s.t, "the retention is over", clitest.Timeout, func() error {
+		await.Eventually(s.t, "the reservation is purged", clitest.Timeout, func() error {
 			resp, err := apitest.Call(http.MethodGet, s.nodes[0].HTTP, "/v1/reservations/"+id, "", nil)
 			if err == nil && resp.Status != http.StatusNotFound {
 				err = fmt.Errorf("%d %s", resp.Status, resp.Body)
@@ -164,7 +175,7 @@ func (s *shopCluster) runNight() {
 	}
 }
 
-// logResponseCounts logs how often each kind of request got which answer.
+// logResponseCounts logs how often each kind of request received each response.
 func (s *shopCluster) logResponseCounts() {
 	all := map[string]int{}
 	for _, shop := range s.shops {
@@ -177,7 +188,7 @@ func (s *shopCluster) logResponseCounts() {
 	}
 }
 
-// forEachShop has all shops do something.
+// forEachShop calls do for all shops concurrently, and waits for them.
 func (s *shopCluster) forEachShop(do func(*modelShop)) {
 	var all sync.WaitGroup
 	for _, shop := range s.shops {
@@ -186,8 +197,9 @@ func (s *shopCluster) forEachShop(do func(*modelShop)) {
 	all.Wait()
 }
 
-// fillRecordPages has other people reserve and cancel so much that every page of records is full that has one of a shop: only then it is
-// dropped. It gives a reservation of each shard that is dropped after them.
+// fillRecordPages creates and cancels enough reservations to fill every page that contains a record of a shop,
+// because only full pages are purged. It returns one reservation ID per shard that is purged after the shops'
+// records.
 func (s *shopCluster) fillRecordPages() (last map[int]string) {
 	s.t.Helper()
 	const crowd = 1000 // more than a page for each shard
@@ -209,7 +221,7 @@ func (s *shopCluster) fillRecordPages() (last map[int]string) {
 	return last
 }
 
-// retryBatch repeats a batch until all of it is done.
+// retryBatch retries a batch until all its items succeed, and returns their results.
 func (s *shopCluster) retryBatch(path string, body any) []api.BatchResult {
 	s.t.Helper()
 	var got api.BatchAnswer
@@ -227,9 +239,10 @@ func (s *shopCluster) retryBatch(path string, body any) []api.BatchResult {
 	return got.Results
 }
 
-// runDay is a day in one shop.
+// runDay runs one day in the shop.
 func (s *modelShop) runDay(day int) {
-	if s.day = day; day == 0 {
+	s.day = day
+	if day == 0 {
 		s.createSKUs()
 	} else {
 		s.runMorning()
@@ -246,7 +259,7 @@ func (s *modelShop) runDay(day int) {
 	s.checkAll()
 }
 
-// endOpenOrders ends all open orders, so that no page of records is kept for them.
+// endOpenOrders confirms or cancels all open orders, so that they do not keep their pages from being purged.
 func (s *modelShop) endOpenOrders() {
 	for _, o := range s.orders {
 		switch {
@@ -259,7 +272,7 @@ func (s *modelShop) endOpenOrders() {
 	}
 }
 
-// runEvening is what still happens in the evening.
+// runEvening runs a few more actions after the pages were filled.
 func (s *modelShop) runEvening() {
 	for range shopActionsPerDay / 10 {
 		if !s.failed {
@@ -269,7 +282,8 @@ func (s *modelShop) runEvening() {
 	s.checkAll()
 }
 
-// runMorning finds out what has expired, and tells everything of the days before once more.
+// runMorning marks the orders that expired during the night, and retries all operations and orders of the earlier
+// days.
 func (s *modelShop) runMorning() {
 	for _, o := range s.orders {
 		if o.status == api.StatusReserved && !o.extended {

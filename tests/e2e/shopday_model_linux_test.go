@@ -10,24 +10,26 @@ import (
 	"stockade/router/api"
 )
 
-// The books of a shop, as its owner would keep them by hand: what came into the house and left it, what was counted, and what
-// became of each order. All that the API says of stock follows from these lists.
+// This file contains the model of a shop for TestShopDay. It records the stock movements and inventory counts of
+// each SKU, and the state of each order. All stock levels that the API reports follow from these records.
 
-// modelSKU is a SKU.
+// modelSKU is the model of one SKU.
 type modelSKU struct {
-	sku            string
-	movements      []stockMovement
-	lastCount      int64     // what was counted last, and to it belongs...
-	countedAt      time.Time // ...only what happened later; zero: everything, for such a count is a correction
+	sku       string
+	movements []stockMovement
+	lastCount int64 // the result of the last inventory count
+	// Only movements after countedAt change the counted level. If it is zero, lastCount is a correction to the sum
+	// of all movements.
+	countedAt      time.Time
 	safetyStock    int64
-	maxPerBuyer    int64 // max_per_buyer
-	inLimitGroup   bool  // that with the others of its shop that do
+	maxPerBuyer    int64
+	inLimitGroup   bool // whether the SKU is in the shop's limit group
 	paused         bool
-	datedCounts    bool           // it is counted by the clock, and not by what was booked
-	countOperation *shopOperation // the last count
+	datedCounts    bool           // whether counts use counted_at instead of booked
+	countOperation *shopOperation // the last inventory count
 }
 
-// stockMovement is units that came in, or left if there are less than none.
+// stockMovement is a change of the on-hand level. Outgoing units are negative.
 type stockMovement struct {
 	at    time.Time
 	units int64
@@ -40,7 +42,8 @@ func (g *modelSKU) booked() (n int64) {
 	return n
 }
 
-// onHand is what is on the shelves, as far as the shop was told. It is less than nothing when more has left than was counted.
+// onHand returns the on-hand level according to the reported movements. It is negative if more units were shipped
+// than counted.
 func (g *modelSKU) onHand() int64 {
 	n := g.lastCount
 	for _, m := range g.movements {
@@ -51,39 +54,41 @@ func (g *modelSKU) onHand() int64 {
 	return n
 }
 
-// modelOrder is a cart, and what became of it.
+// modelOrder is the model of one order, from its reserve request to its returns.
 type modelOrder struct {
 	key                 string
-	originalBuyer       string // who began it; "": nobody knows
+	originalBuyer       string // the buyer in the reserve request, or empty for a guest
 	cart                []api.Line
-	ttlSeconds          int64 // its ttl_seconds
+	ttlSeconds          int64
 	id                  string
-	buyer               string     // who has it now
-	status              api.Status // "": it was refused, or is forgotten
-	endedDay            int        // when it ended
-	revision            int64      // changes of the cart, and 1
+	buyer               string     // the current buyer
+	status              api.Status // empty if the order was rejected or purged
+	endedDay            int
+	revision            int64 // 1 plus the number of changes
 	lines               map[string]*orderLine
-	confirmedLines      []api.Line // that the payment named
-	partlyConfirmed     bool       // it held more than that
-	lateConfirmRejected bool       // its late payment was refused for good
-	extended            bool       // it is held for days
-	exchanged           bool       // it was exchanged
-	shippedByTime       bool       // some of it has left without a parcel of its own
+	confirmedLines      []api.Line
+	partlyConfirmed     bool // whether the confirmation omitted some units
+	lateConfirmRejected bool // whether a late confirmation was rejected, which is final
+	extended            bool // whether the TTL was extended to several days
+	exchanged           bool
+	shippedByTime       bool // whether a shipment with sold_before covered some lines
 }
 
 // orderLine is one SKU of an order.
 type orderLine struct {
-	units         int64 // held, or sold and not returned
-	withBuyer     int64 // those of them that are with the buyer
-	shipped       int64 // in all
-	returned      int64 // in all
-	soldDay       int   // on which it was sold, or grew by an exchange
-	shippedByTime bool  // it has left with everything, so that a parcel tells nothing new
+	units     int64 // reserved, or sold and not returned
+	withBuyer int64 // the part of units that has been shipped
+	shipped   int64 // cumulative
+	returned  int64 // cumulative
+	soldDay   int   // the day of the sale, or of the last exchange that added units
+	// shippedByTime is true if a shipment with sold_before covered the line. Later shipments of the line have no
+	// effect.
+	shippedByTime bool
 }
 
 func (o *modelOrder) isConfirmed() bool { return o.status == api.StatusConfirmed }
 
-// unitsOf is how many units of a SKU an order holds or has bought.
+// unitsOf returns how many units of a SKU the order has reserved or bought.
 func (o *modelOrder) unitsOf(sku string) int64 {
 	if l := o.lines[sku]; l != nil && (o.isConfirmed() || o.status == api.StatusReserved) {
 		return l.units
@@ -91,7 +96,7 @@ func (o *modelOrder) unitsOf(sku string) int64 {
 	return 0
 }
 
-// totalUnits are all of an order.
+// totalUnits returns the reserved or sold units of all lines.
 func (o *modelOrder) totalUnits() (n int64) {
 	for sku := range o.lines {
 		n += o.unitsOf(sku)
@@ -99,7 +104,7 @@ func (o *modelOrder) totalUnits() (n int64) {
 	return n
 }
 
-// reserve has an order hold just these lines.
+// reserve marks the order as reserved, with exactly the given lines.
 func (o *modelOrder) reserve(lines []api.Line) {
 	o.status, o.lines = api.StatusReserved, map[string]*orderLine{}
 	for _, l := range lines {
@@ -107,7 +112,8 @@ func (o *modelOrder) reserve(lines []api.Line) {
 	}
 }
 
-// linesBy lists a quantity of each line, in the order of their names.
+// linesBy returns the order's lines with the quantities that a function selects, sorted by SKU. It omits lines with
+// the quantity 0.
 func (o *modelOrder) linesBy(quantity func(*orderLine) int64) (lines []api.Line) {
 	for _, sku := range slices.Sorted(maps.Keys(o.lines)) {
 		if n := quantity(o.lines[sku]); n > 0 {
@@ -117,7 +123,7 @@ func (o *modelOrder) linesBy(quantity func(*orderLine) int64) (lines []api.Line)
 	return lines
 }
 
-// shopModel are those of one shop.
+// shopModel is the expected state of one shop.
 type shopModel struct {
 	skus   []*modelSKU
 	orders []*modelOrder
@@ -127,7 +133,7 @@ func (b *shopModel) skuNamed(sku string) *modelSKU {
 	return b.skus[slices.IndexFunc(b.skus, func(g *modelSKU) bool { return g.sku == sku })]
 }
 
-// stockLevels are what the API must say of a SKU.
+// stockLevels returns the stock levels that the API must report for a SKU.
 func (b *shopModel) stockLevels(g *modelSKU) api.Sums {
 	s := api.Sums{Booked: g.booked(), OnHand: max(0, g.onHand()), SafetyStock: g.safetyStock}
 	for _, o := range b.orders {
@@ -142,7 +148,7 @@ func (b *shopModel) stockLevels(g *modelSKU) api.Sums {
 	return s
 }
 
-// buyerUnits is how many units of a SKU a buyer has.
+// buyerUnits returns how many units of a SKU a buyer has reserved or bought.
 func (b *shopModel) buyerUnits(buyer, sku string) (n int64) {
 	for _, o := range b.orders {
 		if o.buyer == buyer {
@@ -152,7 +158,8 @@ func (b *shopModel) buyerUnits(buyer, sku string) (n int64) {
 	return n
 }
 
-// rejectionCode judges a wish: an order shall have these lines, and this buyer. It is the code of the refusal, or "".
+// rejectionCode returns the error code for a request that gives an order this buyer and these lines. It returns an
+// empty string if the request must succeed.
 func (b *shopModel) rejectionCode(o *modelOrder, buyer string, lines []api.Line) string {
 	return cmp.Or(b.brokenRules(o, buyer, lines)...)
 }
@@ -167,7 +174,8 @@ func (b *shopModel) brokenRules(o *modelOrder, buyer string, lines []api.Line) (
 		{"buyer-limit-exceeded", func(g *modelSKU, more int64) bool {
 			var has int64
 			for _, sku := range b.limitGroupOf(g) {
-				if has += b.buyerUnits(buyer, sku) + quantityOf(lines, sku); buyer == o.buyer {
+				has += b.buyerUnits(buyer, sku) + quantityOf(lines, sku)
+				if buyer == o.buyer {
 					has -= o.unitsOf(sku)
 				}
 			}
@@ -184,15 +192,18 @@ func (b *shopModel) brokenRules(o *modelOrder, buyer string, lines []api.Line) (
 	return codes
 }
 
-// confirm writes down that an order was paid: all of it, or only some lines.
+// confirm records the confirmation of the given lines. Without lines, it confirms the whole order.
 func (o *modelOrder) confirm(lines []api.Line, day int) {
 	for sku, l := range o.lines {
-		if l.soldDay = day; len(lines) > 0 {
+		l.soldDay = day
+		if len(lines) > 0 {
 			o.partlyConfirmed = o.partlyConfirmed || quantityOf(lines, sku) < l.units
 			l.units = quantityOf(lines, sku)
 		}
 	}
-	o.status, o.endedDay, o.confirmedLines = api.StatusConfirmed, day, o.linesBy(func(l *orderLine) int64 { return l.units })
+	o.status = api.StatusConfirmed
+	o.endedDay = day
+	o.confirmedLines = o.linesBy(func(l *orderLine) int64 { return l.units })
 }
 
 func quantityOf(lines []api.Line, sku string) int64 {
@@ -204,7 +215,8 @@ func quantityOf(lines []api.Line, sku string) int64 {
 	return 0
 }
 
-// applyShipment writes down that sold units have left; without lines all of them.
+// applyShipment records the shipment of the given lines, or of all unshipped units if there are no lines. It
+// returns the error code if the shipment must be rejected.
 func (b *shopModel) applyShipment(o *modelOrder, lines []api.Line, at time.Time) string {
 	unshipped := o.linesBy(func(l *orderLine) int64 { return l.units - l.withBuyer })
 	shippable := o.linesBy(func(l *orderLine) int64 {
@@ -224,7 +236,7 @@ func (b *shopModel) applyShipment(o *modelOrder, lines []api.Line, at time.Time)
 	return ""
 }
 
-// checkOrderHasUnits judges a fact about units that an order must have.
+// checkOrderHasUnits returns an error code unless the order is confirmed and held covers the given lines.
 func checkOrderHasUnits(o *modelOrder, held, lines []api.Line) string {
 	if !o.isConfirmed() {
 		return "reservation-not-confirmed"
@@ -248,8 +260,8 @@ func (g *modelSKU) addMovement(at time.Time, units int64) {
 	g.movements = append(g.movements, stockMovement{at, units})
 }
 
-// applyReturn writes down that sold units were given back, without lines all of them: from the buyer, or because they never left. Torn ones
-// are not for sale again.
+// applyReturn records a return of shipped or unshipped units, and of all such units if there are no lines. Units
+// that are written off do not become available. It returns the error code if the return must be rejected.
 func (b *shopModel) applyReturn(o *modelOrder, lines []api.Line, shipped, writeOff bool, at time.Time) string {
 	has := o.linesBy(func(l *orderLine) int64 {
 		if shipped {
@@ -276,17 +288,20 @@ func (b *shopModel) applyReturn(o *modelOrder, lines []api.Line, shipped, writeO
 	return ""
 }
 
-// applyShipSoldBefore writes down that everything has left that was sold of a SKU before a day.
+// applyShipSoldBefore records the shipment of all units of a SKU that were sold before a day.
 func (b *shopModel) applyShipSoldBefore(g *modelSKU, day int, at time.Time) {
 	for _, o := range b.orders {
 		if l := o.lines[g.sku]; l != nil && o.isConfirmed() && l.soldDay < day {
 			g.addMovement(at, l.withBuyer-l.units)
-			l.withBuyer, l.shippedByTime, o.shippedByTime = l.units, true, true
+			l.withBuyer = l.units
+			l.shippedByTime = true
+			o.shippedByTime = true
 		}
 	}
 }
 
-// applyAdjustment writes down that the units in the house are more, or less. They must be for sale then.
+// applyAdjustment records a change of the on-hand level. It returns an error code instead if the change would
+// remove units that are not available.
 func (b *shopModel) applyAdjustment(g *modelSKU, units int64, at time.Time) string {
 	if -units > b.stockLevels(g).Available {
 		return "below-reserved"
@@ -295,7 +310,7 @@ func (b *shopModel) applyAdjustment(g *modelSKU, units int64, at time.Time) stri
 	return ""
 }
 
-// String is for the diary of a failure.
+// String describes the order for failure messages.
 func (o *modelOrder) String() string {
 	return fmt.Sprintf("%s %s %s of %s, day %d, %v", o.key, o.id, o.status, o.buyer, o.endedDay, o.linesBy(func(l *orderLine) int64 { return l.units }))
 }

@@ -21,55 +21,57 @@ import (
 	"stockade/router/api"
 )
 
-// modelShop is one of the shops of a street. It does one thing after the other, so that its books say what each answer must be.
+// modelShop is one shop of TestShopDay. It performs one operation at a time, so that its model can predict each
+// response.
 type modelShop struct {
 	*shopCluster
 	shopModel
 	name           string
 	rand           *rand.Rand
-	day            int // from 0 on
+	day            int // starts at 0
 	operations     []*shopOperation
-	recentRequests []string       // its last requests, with their answers
-	responseCounts map[string]int // how often each kind of request got which answer
-	keyCount       int            // that were made
-	failed         bool           // its books and the API differ: it does nothing any more
+	recentRequests []string       // the last requests and responses, for failure messages
+	responseCounts map[string]int // by kind of request and response
+	keyCount       int            // the number of keys generated so far
+	failed         bool           // set at the first mismatch, after which the shop stops
 }
 
-// shopRequest is a request. Some can also be an item of a batch.
+// shopRequest is an HTTP request. Some requests can also be sent as an item of a batch.
 type shopRequest struct {
-	method     string // "": POST
-	admin      bool   // to the port of administrators
+	method     string // POST if empty
+	admin      bool   // whether the request goes to the admin port
 	path       string
 	key        string
-	ifMatch    int64 // the revision that is meant; 0: any
+	ifMatch    int64 // the required revision, or 0 for any
 	body       map[string]any
-	batchPath  string         // its path, such as /v1/actions/batch; "": there is none
-	itemFields map[string]any // what an item has beside the body
+	batchPath  string         // empty if the request has no batch form
+	itemFields map[string]any // the fields that a batch item has in addition to the body
 }
 
-// shopResponse is an answer that stands.
+// shopResponse is the final response to a request.
 type shopResponse struct {
 	status   int
-	replayed bool // the request was done before
+	replayed bool
 	api.Reservation
-	code string // of a refusal
+	code string // the error code of a rejection
 	body []byte
 }
 
-// shopOperation is something that the shop tells, and may tell again for as long as it likes.
+// shopOperation is a write that the shop sends, and may retry at any later time.
 type shopOperation struct {
-	buildRequest    func() shopRequest
-	order           *modelOrder   // that it is about, if there is one
-	apply           func() string // writes it into the books, unless those refuse: then it is the code for that
-	storesRejection bool          // its refusal stays for the retention
-	keyIsPurged     bool          // its key is known for the retention only
+	buildRequest func() shopRequest
+	order        *modelOrder // nil if the operation concerns no order
+	// apply updates the model, or returns the error code that the model predicts.
+	apply           func() string
+	storesRejection bool // whether a rejection is stored for the retention period
+	keyIsPurged     bool // whether the key is purged after the retention period
 	day             int
-	storedRejection string // the refusal that stays
-	rejectedDay     int    // on which day
+	storedRejection string
+	rejectedDay     int
 	applied         bool
 }
 
-// sendAndCheck sends a note, for the first time or again.
+// sendAndCheck sends an operation, for the first time or as a retry, and checks the response against the model.
 func (s *modelShop) sendAndCheck(op *shopOperation) {
 	m := op.buildRequest()
 	got := s.send(m)
@@ -78,13 +80,15 @@ func (s *modelShop) sendAndCheck(op *shopOperation) {
 	case s.failed:
 	case op.keyIsPurged && op.day < s.day:
 		if got.code == "" && !got.replayed {
-			s.fail("%s was done once more after the retention", m.path)
+			s.fail("%s was applied again after the retention period", m.path)
 		}
 	case op.applied && !got.replayed:
-		s.fail("%s was told before, and is not known: %d %s", m.path, got.status, got.code)
-	case op.applied, op.storedRejection != "" && (op.rejectedDay == s.day || got.code == op.storedRejection): // after the retention it may be known or not
+		s.fail("the retry of %s returned %d %s, want a replay", m.path, got.status, got.code)
+	// After the retention period, a stored rejection may have been purged.
+	case op.applied, op.storedRejection != "" && (op.rejectedDay == s.day || got.code == op.storedRejection):
 		s.expectCode(got, op.storedRejection)
-	case o != nil && s.mayBePurged(o) && (got.code == rejectionByStatus[""] || got.code == "lines-exceed-reservation"): // of nothing
+	// The reservation was purged.
+	case o != nil && s.mayBePurged(o) && (got.code == rejectionByStatus[""] || got.code == "lines-exceed-reservation"):
 		o.status = ""
 	case s.mayBeStaleRejection(got.code):
 		op.storeRejection(got.code, s.day)
@@ -96,31 +100,34 @@ func (s *modelShop) sendAndCheck(op *shopOperation) {
 	}
 }
 
-// storeRejection notes a refusal that stays, which none for what an order is by then does.
+// storeRejection records a rejection that retries must return again. Rejections that are caused by the status or
+// the revision of the order are not stored.
 func (op *shopOperation) storeRejection(code string, day int) {
 	if op.storesRejection && code != "precondition-failed" && !slices.Contains(slices.Collect(maps.Values(rejectionByStatus)), code) {
 		op.storedRejection, op.rejectedDay = code, day
 	}
 }
 
-// expectCode compares the code of an answer with that of the books.
+// expectCode checks that a response has the error code that the model predicts.
 func (s *modelShop) expectCode(got shopResponse, code string) {
 	if got.code != code {
-		s.fail("the answer is %d %q, and by the books it is %q", got.status, got.code, code)
+		s.fail("the response is %d %q, but the model expects %q", got.status, got.code, code)
 	}
 }
 
-// mayBeStaleRejection reports whether a refusal may be one by what other shards had 50 ms ago, or because what they have can't be known.
+// mayBeStaleRejection reports whether a rejection can result from a shard's stale or missing knowledge of other
+// shards.
 func (s *modelShop) mayBeStaleRejection(code string) bool {
 	return s.activeShards > 1 && slices.Contains([]string{"insufficient-stock", "below-reserved", "reservation-expired", "buyer-counted-elsewhere"}, code)
 }
 
-// mayBePurged reports whether an order was never sold, and ended before the last night.
+// mayBePurged reports whether an order ended without a sale before the last night.
 func (s *modelShop) mayBePurged(o *modelOrder) bool {
 	return !o.isConfirmed() && o.status != api.StatusReserved && o.endedDay < s.day
 }
 
-// send sends a message to some node until there is an answer, and sometimes to two nodes at once.
+// send sends a request to a random node, and retries until it has a final response. It sometimes uses the batch
+// form, and sometimes sends the request to two nodes at once.
 func (s *modelShop) send(m shopRequest) shopResponse {
 	first := s.rand.IntN(len(s.nodes))
 	batches := [2]bool{s.rand.IntN(4) == 0, s.rand.IntN(4) == 0}
@@ -135,18 +142,19 @@ func (s *modelShop) send(m shopRequest) shopResponse {
 	s.requestCount.Add(1)
 	s.responseCounts[m.kind()+map[bool]string{true: ", again"}[got.replayed]+" "+got.code]++
 	body, _, _ := strings.Cut(string(got.body), `,"buckets"`)
-	s.logRequest("%s%s %s %q if %d %v: %d %v %s", map[bool]string{true: "twice "}[twice], m.method, m.path, m.key, m.ifMatch, m.body, got.status, got.replayed, strings.TrimSpace(body))
+	s.logRequest("%s%s %s %q if %d %v: %d %v %s",
+		map[bool]string{true: "twice "}[twice], m.method, m.path, m.key, m.ifMatch, m.body, got.status, got.replayed, strings.TrimSpace(body))
 	switch {
 	case !twice || got.code == other.code:
-	case s.mayBeStaleRejection(got.code): // and it is granted at the other node, which knew more
+	case s.mayBeStaleRejection(got.code): // The other node may have had newer stock levels.
 		got = other
 	case !s.mayBeStaleRejection(other.code):
-		s.fail("two requests at once got %q and %q", got.code, other.code)
+		s.fail("two concurrent copies of a request returned %q and %q, want the same code", got.code, other.code)
 	}
 	return got
 }
 
-// sendWithRetries repeats a request until there is an answer that stands.
+// sendWithRetries sends a request to each node in turn until it has a final response.
 func (s *modelShop) sendWithRetries(m shopRequest, first int, batch bool) (got shopResponse) {
 	if batch = batch && m.batchPath != ""; batch {
 		m = m.asBatch()
@@ -163,18 +171,18 @@ func (s *modelShop) sendWithRetries(m shopRequest, first int, batch bool) (got s
 		return err
 	})
 	if err != nil {
-		got.code = "no answer: " + err.Error()
+		got.code = "no response: " + err.Error()
 	}
 	return got
 }
 
-// kind is what a message asks for, such as "reservations ship" or "PATCH skus".
+// kind returns the operation of the request, such as "reservations ship" or "PATCH skus".
 func (m shopRequest) kind() string {
 	path := strings.Split(m.path, "/")
 	return strings.Join(append([]string{m.method, path[2]}, path[min(len(path), 4):]...), " ")
 }
 
-// asBatch is the same message as the only item of a batch.
+// asBatch returns a batch request whose only item is this request.
 func (m shopRequest) asBatch() shopRequest {
 	item := maps.Clone(m.body)
 	maps.Copy(item, m.itemFields)
@@ -188,7 +196,7 @@ func (m shopRequest) asBatch() shopRequest {
 	return shopRequest{admin: m.admin, path: m.batchPath, body: map[string]any{list: []any{item}}}
 }
 
-// send sends a message once.
+// send sends the request once.
 func (m shopRequest) send(to *process) (apitest.Response, error) {
 	var body io.Reader
 	if m.body != nil {
@@ -216,7 +224,8 @@ func (m shopRequest) send(to *process) (apitest.Response, error) {
 	return apitest.Send(apitest.Client, r)
 }
 
-// parseShopResponse reads an answer, or that for the only item of a batch. It may be about a reservation.
+// parseShopResponse parses a response, or the result of the only item of a batch. If hasReservation is true, it
+// decodes the body of a success as a reservation.
 func parseShopResponse(resp apitest.Response, batch, hasReservation bool) (got shopResponse, err error) {
 	got = shopResponse{status: resp.Status, replayed: resp.Header.Get("Idempotent-Replayed") == "true", body: resp.Body}
 	if batch && resp.Status == http.StatusOK {
@@ -228,10 +237,12 @@ func parseShopResponse(resp apitest.Response, batch, hasReservation bool) (got s
 			}
 		}
 		if err := json.Unmarshal(resp.Body, &items); err != nil || len(items.Results) != 1 {
-			return got, fmt.Errorf("%w: %s", errors.Join(err, errors.New("not the answer to one item")), resp.Body)
+			return got, fmt.Errorf("%w: %s", errors.Join(err, errors.New("want a batch with one result")), resp.Body)
 		}
 		r := items.Results[0]
-		got.status, got.replayed, got.body = r.Status, r.Replayed, slices.Concat(r.Reservation, r.Problem)
+		got.status = r.Status
+		got.replayed = r.Replayed
+		got.body = slices.Concat(r.Reservation, r.Problem)
 	}
 	if got.status >= http.StatusBadRequest {
 		var p api.Problem
@@ -245,22 +256,23 @@ func parseShopResponse(resp apitest.Response, batch, hasReservation bool) (got s
 	return got, json.Unmarshal(got.body, &got.Reservation)
 }
 
-// read gets a document.
+// read sends a GET request, and decodes the response.
 func (s *modelShop) read(path string, ops bool, into any) {
 	got := s.sendWithRetries(shopRequest{method: http.MethodGet, admin: ops, path: path}, s.rand.IntN(len(s.nodes)), false)
 	if err := json.Unmarshal(got.body, into); err != nil || got.code != "" {
-		s.fail("%s: %d %s, %v", path, got.status, got.body, err)
+		s.fail("GET %s returned %d %s (error %v), want success", path, got.status, got.body, err)
 	}
 }
 
-// logRequest writes into the diary.
+// logRequest appends a line to recentRequests.
 func (s *modelShop) logRequest(format string, args ...any) {
 	const maxLogged = 25
 	s.recentRequests = append(s.recentRequests, fmt.Sprintf(format, args...))
 	s.recentRequests = s.recentRequests[max(0, len(s.recentRequests)-maxLogged):]
 }
 
-// fail tells what is wrong, with what led to it. Whatever follows would only follow from that.
+// fail reports a mismatch together with the recent requests. It reports only the first one, because later
+// mismatches would be consequences.
 func (s *modelShop) fail(format string, args ...any) {
 	if !s.failed {
 		s.failed = true
@@ -268,5 +280,5 @@ func (s *modelShop) fail(format string, args ...any) {
 	}
 }
 
-// now is the time on the clocks of the nodes.
+// now returns the time on the nodes' clocks.
 func (s *modelShop) now() time.Time { return time.Now().Add(s.clockOffset) }

@@ -14,31 +14,40 @@ import (
 	"stockade/router/api"
 )
 
-// What happens in the warehouse of a shop.
+// This file contains the warehouse operations of a shop, and the checks of its stock.
 
-// requestBuilder is a message about goods.
+// requestBuilder returns a function that builds a request for an operation on the SKU.
 func (g *modelSKU) requestBuilder(op, key string, body map[string]any) func() shopRequest {
 	return func() shopRequest {
 		return shopRequest{admin: true, path: "/v1/skus/" + g.sku + "/" + op, key: key, body: body}
 	}
 }
 
-// createSKUs creates the goods of a shop. Their warehouse tells what leaves it, so that they can be counted.
+// createSKUs creates the SKUs of the shop. It reports a shipment for each, which inventory counts require.
 func (s *modelShop) createSKUs() {
 	for _, word := range []string{"cup", "lamp", "mug"} {
 		g := &modelSKU{sku: s.name + "-" + word, datedCounts: s.rand.IntN(2) == 0}
 		units := 5 + s.rand.Int64N(10)
 		g.safetyStock, g.maxPerBuyer = s.rand.Int64N(3), []int64{0, 0, 3}[s.rand.IntN(3)]
 		s.skus = append(s.skus, g)
-		m := shopRequest{method: http.MethodPut, admin: true, path: "/v1/skus/" + g.sku, key: s.newKey("new"), body: map[string]any{"on_hand": units, "safety_stock": g.safetyStock, "max_per_buyer": g.maxPerBuyer, "max_hold_seconds": longTTLSeconds}}
+		m := shopRequest{
+			method: http.MethodPut,
+			admin:  true,
+			path:   "/v1/skus/" + g.sku,
+			key:    s.newKey("new"),
+			body:   map[string]any{"on_hand": units, "safety_stock": g.safetyStock, "max_per_buyer": g.maxPerBuyer, "max_hold_seconds": longTTLSeconds},
+		}
 		put := &shopOperation{buildRequest: func() shopRequest { return m }, apply: func() string { g.addMovement(s.now(), units); return "" }}
 		s.operations = append(s.operations, put)
 		s.sendAndCheck(put)
-		s.sendAndCheck(&shopOperation{buildRequest: g.requestBuilder("ship", "", map[string]any{"sold_before": longAgo}), apply: func() string { return "" }})
+		s.sendAndCheck(&shopOperation{
+			buildRequest: g.requestBuilder("ship", "", map[string]any{"sold_before": longAgo}),
+			apply:        func() string { return "" },
+		})
 	}
 }
 
-// ship tells of a parcel, some before its order is paid.
+// ship reports a shipment for a random order, which is sometimes not confirmed yet.
 func (s *modelShop) ship() {
 	o := s.randomOrder(func(o *modelOrder) bool { return o.id != "" && (o.isConfirmed() || s.rand.IntN(4) == 0) })
 	if o == nil {
@@ -52,10 +61,14 @@ func (s *modelShop) ship() {
 		key = ""
 	}
 	at := s.randomOrderEventTime(o, body)
-	s.enqueue(&shopOperation{buildRequest: o.requestBuilder("ship", key, 0, body), order: o, apply: func() string { return s.applyShipment(o, lines, at()) }})
+	s.enqueue(&shopOperation{
+		buildRequest: o.requestBuilder("ship", key, 0, body),
+		order:        o,
+		apply:        func() string { return s.applyShipment(o, lines, at()) },
+	})
 }
 
-// returnUnits tells of a refund.
+// returnUnits reports a return for a random order.
 func (s *modelShop) returnUnits() {
 	o := s.randomOrder(func(o *modelOrder) bool { return o.id != "" && (o.isConfirmed() || s.rand.IntN(4) == 0) })
 	if o == nil {
@@ -85,24 +98,30 @@ func (s *modelShop) returnUnits() {
 	s.enqueue(&shopOperation{buildRequest: o.requestBuilder("return", s.newKey("refund"), 0, body), order: o, apply: apply})
 }
 
-// shipSoldBefore tells that everything has left that was sold before some night.
+// shipSoldBefore reports the shipment of all units of a SKU that were sold before a random night.
 func (s *modelShop) shipSoldBefore() {
 	g, until := s.randomSKU(), s.rand.IntN(s.day+1)
 	before := longAgo
 	if until > 0 {
 		before = s.randomNightTime(until-1, 0).Format(time.RFC3339)
 	}
-	s.enqueue(&shopOperation{buildRequest: g.requestBuilder("ship", "", map[string]any{"sold_before": before}), apply: func() string { s.applyShipSoldBefore(g, until, s.now()); return "" }})
+	s.enqueue(&shopOperation{
+		buildRequest: g.requestBuilder("ship", "", map[string]any{"sold_before": before}),
+		apply:        func() string { s.applyShipSoldBefore(g, until, s.now()); return "" },
+	})
 }
 
 func (s *modelShop) restock() {
 	g, units := s.randomSKU(), 1+s.rand.Int64N(6)
 	body := map[string]any{"quantity": units}
 	at := s.randomEventTime(0, g.datedCounts, body)
-	s.enqueue(&shopOperation{buildRequest: g.requestBuilder("restock", s.newKey("delivery"), body), apply: func() string { return s.applyAdjustment(g, units, at()) }})
+	s.enqueue(&shopOperation{
+		buildRequest: g.requestBuilder("restock", s.newKey("delivery"), body),
+		apply:        func() string { return s.applyAdjustment(g, units, at()) },
+	})
 }
 
-// adjust corrects the stock, for something was found or is lost.
+// adjust adjusts the stock of a random SKU up or down.
 func (s *modelShop) adjust() {
 	g, units := s.randomSKU(), s.rand.Int64N(4)-4
 	if s.rand.IntN(3) == 0 {
@@ -114,9 +133,10 @@ func (s *modelShop) adjust() {
 	})
 }
 
-// moveToOtherSKU gives units to a partner.
+// moveToOtherSKU moves units between two random SKUs.
 func (s *modelShop) moveToOtherSKU() {
-	from, to, units := s.randomSKU(), s.randomSKU(), 1+s.rand.Int64N(3)
+	from, to := s.randomSKU(), s.randomSKU()
+	units := 1 + s.rand.Int64N(3)
 	if from == to {
 		return
 	}
@@ -129,16 +149,19 @@ func (s *modelShop) moveToOtherSKU() {
 	}})
 }
 
-// countStock tells what was counted: a little more or less than there should be. Other things may be told between the count
-// and this, but no other count.
+// countStock reports an inventory count that is close to the expected level. Other operations can be sent between
+// the count and its report, but no other count can.
 func (s *modelShop) countStock() {
 	g := s.randomSKU()
 	switch {
 	case g.datedCounts && s.day == 0:
 	case g.datedCounts:
 		s.reportDatedCount(g)
-	case s.rand.IntN(8) == 0: // the columns of a file were swapped
-		s.sendAndCheck(&shopOperation{buildRequest: s.countRequest(g, map[string]any{"counted": max(0, g.booked()), "booked": 1_000_000}), apply: func() string { return "booked-too-high" }})
+	case s.rand.IntN(8) == 0: // Simulate a file with swapped columns.
+		s.sendAndCheck(&shopOperation{
+			buildRequest: s.countRequest(g, map[string]any{"counted": max(0, g.booked()), "booked": 1_000_000}),
+			apply:        func() string { return "booked-too-high" },
+		})
 	case g.countOperation != nil && !g.countOperation.applied:
 		s.sendAndCheck(g.countOperation)
 	default:
@@ -152,7 +175,7 @@ func (s *modelShop) countStock() {
 	}
 }
 
-// reportDatedCount tells what was counted in one of the last nights.
+// reportDatedCount reports an inventory count from one of the last three nights.
 func (s *modelShop) reportDatedCount(g *modelSKU) {
 	at := s.randomNightTime(max(0, s.day-1-s.rand.IntN(3)), 1)
 	counted := g.lastCount
@@ -173,52 +196,59 @@ func (s *modelShop) reportDatedCount(g *modelSKU) {
 	}})
 }
 
-// countRequest is a message of what was counted.
+// countRequest returns a function that builds the request for an inventory count.
 func (s *modelShop) countRequest(g *modelSKU, body map[string]any) func() shopRequest {
 	m := g.requestBuilder("count", s.newKey("count"), body)()
 	m.batchPath, m.itemFields = "/v1/counts/batch", map[string]any{"sku": g.sku}
 	return func() shopRequest { return m }
 }
 
-// pauseRandomSKU stops the sale of goods, for a few acts.
+// pauseRandomSKU pauses or resumes a random SKU. runRandomAction resumes a paused SKU after a few actions.
 func (s *modelShop) pauseRandomSKU() { s.togglePause(s.randomSKU()) }
 
-// togglePause stops or resumes the sale of goods.
+// togglePause pauses a SKU that is on sale, and resumes one that is paused.
 func (s *modelShop) togglePause(g *modelSKU) {
 	op := map[bool]string{true: "resume", false: "pause"}[g.paused]
 	s.sendAndCheck(&shopOperation{buildRequest: g.requestBuilder(op, "", nil), apply: func() string { g.paused = !g.paused; return "" }})
 }
 
-// setPolicy changes what is withheld, or what a buyer can have.
+// setPolicy changes the safety stock or the per-buyer limit of a random SKU.
 func (s *modelShop) setPolicy() {
 	g, body := s.randomSKU(), map[string]any{}
 	safety, limit := s.rand.Int64N(4), []int64{0, 3, 6}[s.rand.IntN(3)]
 	shares := limit > 0 && s.rand.IntN(4) > 0
 	if s.rand.IntN(4) > 0 {
-		safety, body["max_per_buyer"], body["limit_group"] = g.safetyStock, limit, map[bool]any{true: s.name}[shares]
+		safety = g.safetyStock
+		body["max_per_buyer"] = limit
+		body["limit_group"] = map[bool]any{true: s.name}[shares]
 	} else {
-		limit, shares, body["safety_stock"] = g.maxPerBuyer, g.inLimitGroup, safety
+		limit = g.maxPerBuyer
+		shares = g.inLimitGroup
+		body["safety_stock"] = safety
 	}
 	m := shopRequest{method: http.MethodPatch, admin: true, path: "/v1/skus/" + g.sku, body: body}
 	s.sendAndCheck(&shopOperation{buildRequest: func() shopRequest { return m }, apply: func() string {
 		if safety-g.safetyStock > s.stockLevels(g).Available {
 			return "below-reserved"
 		}
-		g.safetyStock, g.maxPerBuyer, g.inLimitGroup = safety, limit, shares
+		g.safetyStock = safety
+		g.maxPerBuyer = limit
+		g.inLimitGroup = shares
 		return ""
 	}})
-	err := await.Poll(clitest.Timeout, func() error { // until all shards go by it, and buyers are counted
+	// Wait until all shards apply the policy and have counted their buyers.
+	err := await.Poll(clitest.Timeout, func() error {
 		if got := s.sendWithRetries(m, 0, false); got.code == "" && !strings.Contains(string(got.body), `"effective_at"`) {
 			return fmt.Errorf("%s", got.body)
 		}
 		return nil
 	})
 	if err != nil {
-		s.fail("the policy has no effect: %v", err)
+		s.fail("the policy did not take effect: %v", err)
 	}
 }
 
-// restockShortfalls has more delivered of what is short: who has bought it waits.
+// restockShortfalls restocks each SKU that has a shortfall, by the missing units.
 func (s *modelShop) restockShortfalls() {
 	for _, g := range s.skus {
 		if short := s.stockLevels(g).Short; short > 0 {
@@ -230,7 +260,7 @@ func (s *modelShop) restockShortfalls() {
 	}
 }
 
-// checkStock holds the API against the books: the sums of all goods.
+// checkStock checks the stock levels of all SKUs against the model.
 func (s *modelShop) checkStock() {
 	for _, g := range s.skus {
 		if s.failed {
@@ -243,17 +273,17 @@ func (s *modelShop) checkStock() {
 			s.read("/v1/skus/"+g.sku+"/audit", true, &got)
 			got.Backordered = 0
 			if !got.Balanced || got.Sums != want {
-				return errors.New("they differ")
+				return errors.New("the stock differs from the model")
 			}
 			return nil
 		})
 		if err != nil {
-			s.fail("%s has\n%+v, and by the books\n%+v %v", g.sku, got.Sums, want, got.Problems)
+			s.fail("%s has\n%+v, but the model expects\n%+v %v", g.sku, got.Sums, want, got.Problems)
 		}
 	}
 }
 
-// checkAll does that with orders and buyers too.
+// checkAll checks the stock levels, the orders and the buyers' counts against the model.
 func (s *modelShop) checkAll() {
 	s.checkStock()
 	for _, o := range s.orders {
@@ -262,28 +292,28 @@ func (s *modelShop) checkAll() {
 		}
 		err := await.Poll(settleTimeout, func() error { return s.compareOrder(o) })
 		if err != nil {
-			s.fail("%v: the API says %v", o, err)
+			s.fail("the model has the order %v, but the API returns %v", o, err)
 		}
 	}
 	for _, g := range s.skus {
-		for _, buyerID := range customers {
+		for _, customer := range customers {
 			if g.maxPerBuyer == 0 || s.failed {
 				continue
 			}
-			buyer, got := s.name+"-"+buyerID, api.Buyer{}
+			buyer, got := s.name+"-"+customer, api.Buyer{}
 			s.read("/v1/skus/"+g.sku+"/buyers/"+buyer, true, &got)
 			var want int64
 			for _, sku := range s.limitGroupOf(g) {
 				want += s.buyerUnits(buyer, sku)
 			}
 			if got.Counted != want {
-				s.fail("%d %s are counted for %s, and by the books %d", got.Counted, g.sku, buyer, want)
+				s.fail("%d units of %s are counted for %s, but the model expects %d", got.Counted, g.sku, buyer, want)
 			}
 		}
 	}
 }
 
-// compareOrder compares what the API says of an order.
+// compareOrder returns an error if the reservation that the API returns differs from the model of the order.
 func (s *modelShop) compareOrder(o *modelOrder) error {
 	got := s.sendWithRetries(shopRequest{method: http.MethodGet, path: "/v1/reservations/" + o.id}, 0, false)
 	if got.code == rejectionByStatus[""] && s.mayBePurged(o) {

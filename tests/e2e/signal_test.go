@@ -15,9 +15,9 @@ import (
 	"stockade/internal/testutil/clitest"
 )
 
-// TestSecondSignal hangs a graceful stop of a dev on a request that never ends, and sends a
-// second signal: the process must be gone at once. Before that the probe must say that it
-// does not want work any more. It leaves its temporary directory, which the next dev removes.
+// TestSecondSignal blocks the graceful shutdown of "stockade dev" with a request that never ends. The readiness
+// probe must fail during the shutdown, and a second signal must end the process immediately. The process leaves its
+// temporary directory behind, and the next start must remove that directory.
 func TestSecondSignal(t *testing.T) {
 	p := &process{id: "dev", dir: t.TempDir(), args: clitest.OnFreePorts("dev", "--nodes", "1", "--shards", "1")}
 	p.startWithCleanup(t)
@@ -27,20 +27,19 @@ func TestSecondSignal(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	// "100 Continue" shows that the handler is running and waits for the body, longer than
-	// this test.
+	// "100 Continue" shows that the handler is running. It waits for the body for longer than this test lasts.
 	if _, err := c.Write([]byte("POST /v1/reservations HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n" +
 		"Content-Length: 10\r\nExpect: 100-continue\r\n\r\n")); err != nil {
 		t.Fatal(err)
 	}
 	if line, err := bufio.NewReader(c).ReadString('\n'); err != nil || !strings.Contains(line, "100 Continue") {
-		t.Fatalf("%q, %v", line, err)
+		t.Fatalf("read %q (error %v), want 100 Continue", line, err)
 	}
 	p.signal(t, syscall.SIGTERM)
 	await.Eventually(t, "/readyz fails", clitest.Timeout, func() error {
 		a, err := apitest.Call(http.MethodGet, p.Ops, "/readyz", "", nil)
 		if err != nil {
-			t.Fatalf("the administration port is gone before the stop is over: %v", err)
+			t.Fatalf("the admin port closed before the shutdown was complete: %v", err)
 		}
 		if a.Status != http.StatusServiceUnavailable {
 			return fmt.Errorf("/readyz is %d", a.Status)
@@ -48,18 +47,18 @@ func TestSecondSignal(t *testing.T) {
 		return nil
 	})
 	if !p.isRunning() {
-		t.Fatal("the stop did not wait for the request")
+		t.Fatal("the process exited, want it to wait for the request")
 	}
 	p.signal(t, syscall.SIGTERM)
 	p.wait(t)
 	if status, ok := p.cmd.ProcessState.Sys().(syscall.WaitStatus); !ok || !status.Signaled() {
-		t.Errorf("ended with %v, not by the signal", p.cmd.ProcessState)
+		t.Errorf("the process ended with %v, want it killed by the signal", p.cmd.ProcessState)
 	}
 
 	left := func() string {
 		found, err := filepath.Glob(filepath.Join(p.dir, "stockade-dev-*"))
 		if err != nil || len(found) != 1 {
-			t.Fatalf("there are %v, %v", found, err)
+			t.Fatalf("found the temporary directories %v (error %v), want exactly one", found, err)
 		}
 		return found[0]
 	}
@@ -67,6 +66,6 @@ func TestSecondSignal(t *testing.T) {
 	p.start(t)
 	p.waitUntilReady(t)
 	if left() == before || !strings.Contains(p.logTail(), "removed temporary directories") || !strings.Contains(p.logTail(), before) {
-		t.Errorf("%s is not removed, or the log does not say so: %s", before, p.logTail())
+		t.Errorf("want %s to be removed and its removal logged, but the log is: %s", before, p.logTail())
 	}
 }

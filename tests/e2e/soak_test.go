@@ -32,27 +32,29 @@ const (
 	soakWindow         = 10 * time.Minute
 	soakSampleInterval = 10 * time.Second
 	samplesPerWindow   = int(soakWindow / soakSampleInterval)
-	maxGaugeDrift      = 0.10 // most that the mean of a window may differ from the second one's
+	// maxGaugeDrift is the fraction by which a window may differ from the second window.
+	maxGaugeDrift = 0.10
 
-	// A long soak moves leaderships in its first window, by stopping each node for a while.
-	// Raft keeps connections of former leaders, up to two per shard and peer. This way most
-	// are made at once, not whenever a busy machine causes an election.
+	// A long soak moves the leaders during its first window, by pausing each node in turn. Raft keeps up to two
+	// connections per shard and peer from former leaders. The pauses create most of them early, and not whenever a
+	// busy machine causes an election.
 	soakLeaderMoves        = 9
 	soakLeaderMoveInterval = 50 * time.Second
 	soakPauseDuration      = 3 * time.Second
 
-	soakClients         = 16
-	soakReserveInterval = 100 * time.Millisecond // between two reservations of a client: a busy machine can keep this pace too
+	soakClients = 16
+	// soakReserveInterval is the time between two reservations of a client. Even a busy machine sustains this rate.
+	soakReserveInterval = 100 * time.Millisecond
 	soakSKUs            = 20
 	soakStock           = 2_000
 )
 
-// soakGauges must not grow under a steady load, in bytes, files and goroutines. A window counts
-// by its mean; disk space, which changes by whole log segments, by its minimum.
+// soakGauges are the resources that must not grow under a steady load. The value of a window is its mean. For disk
+// space, which changes by whole log segments, it is the minimum.
 var soakGauges = []struct {
-	name  string
-	read  func(p *process) (float64, error)
-	least bool
+	name       string
+	read       func(p *process) (float64, error)
+	useMinimum bool
 }{
 	{"resident memory", residentMemory, false},
 	{"disk", diskBytes, true},
@@ -60,9 +62,9 @@ var soakGauges = []struct {
 	{"goroutines", goroutineCount, false},
 }
 
-// TestSoak makes reservations at a steady pace, and watches the resources of three real
-// processes. They must be stable from the second ten minutes on; a run shorter than half an
-// hour only checks that the units add up.
+// TestSoak creates reservations at a steady rate, and monitors the resources of three real nodes. The resources
+// must be stable from the second window of ten minutes on. A run shorter than half an hour only checks that the
+// units add up.
 func TestSoak(t *testing.T) {
 	minutes := numberFromEnvOrSkip(t, soakMinutesEnv, "soak")
 	s := &soakRun{t: t, nodes: newNodes(t.TempDir(), "--shards", "3", "--in-use", "3", "--retention", soakRetention.String())}
@@ -82,21 +84,20 @@ func TestSoak(t *testing.T) {
 	s.verify()
 }
 
-// soakRun is one run. Samples are taken by one goroutine.
+// soakRun is one run of TestSoak. A single goroutine takes the samples.
 type soakRun struct {
 	t            *testing.T
 	nodes        []*process
-	reserved     atomic.Int64 // reservations that were made
+	reserved     atomic.Int64 // successful reserve requests
 	rejected     atomic.Int64
-	expiredEarly atomic.Int64 // holds that expired before their client's next request
+	expiredEarly atomic.Int64 // reservations that expired before their client's next request
 	stopping     atomic.Bool
 	clients      sync.WaitGroup
 	began        time.Time
 	samples      [][]float64 // by node and gauge: node*len(gauges)+gauge
 }
 
-// createSKUs creates the SKUs. The first has so few units that many requests are refused or
-// wait.
+// createSKUs creates the SKUs. The first one has so few units that many requests are rejected or must wait.
 func (s *soakRun) createSKUs() {
 	for i := range soakSKUs {
 		units := soakStock
@@ -122,7 +123,7 @@ func (s *soakRun) start() {
 			for n := 0; !s.stopping.Load() && !s.t.Failed(); n++ {
 				<-pace.C
 				if err := c.runReservation(n); err != nil {
-					s.t.Errorf("client %d: %v", i, err)
+					s.t.Errorf("client %d failed: %v", i, err)
 				}
 				if n%500 == 499 {
 					c.http.CloseIdleConnections()
@@ -133,7 +134,7 @@ func (s *soakRun) start() {
 	}
 }
 
-// moveLeaders stops one node after the other for a while.
+// moveLeaders pauses each node in turn for long enough to cause elections.
 func (s *soakRun) moveLeaders() {
 	pace := time.NewTicker(soakLeaderMoveInterval)
 	defer pace.Stop()
@@ -146,9 +147,8 @@ func (s *soakRun) moveLeaders() {
 	}
 }
 
-// soakClient sends one request after the other. It has its own connections, one to each
-// node, so that their number does not depend on the machine's speed; they are replaced from
-// time to time.
+// soakClient sends one request at a time. It has its own connection to each node, so that the number of connections
+// does not depend on the machine's speed. It replaces the connections periodically.
 type soakClient struct {
 	run    *soakRun
 	number int
@@ -156,7 +156,8 @@ type soakClient struct {
 	http   *http.Client
 }
 
-// runReservation makes one reservation, which is confirmed and returned, canceled, or left to expire.
+// runReservation creates one reservation. It then confirms and returns it, extends and cancels it, or lets it
+// expire.
 func (c *soakClient) runReservation(n int) error {
 	id, err := c.reserve(n)
 	if err != nil || id == "" {
@@ -170,7 +171,7 @@ func (c *soakClient) runReservation(n int) error {
 		}
 		resp, err := c.sendWithRetries(http.MethodPost, "/v1/reservations/"+id+"/"+step, "", body)
 		if err == nil && resp.Status == http.StatusGone && isValidExpiryResponse(resp.Body) {
-			c.run.expiredEarly.Add(1) // the first node was stopped for longer than the hold
+			c.run.expiredEarly.Add(1) // The node was paused for longer than the TTL.
 			return nil
 		}
 		if err == nil && resp.Status != http.StatusOK {
@@ -187,7 +188,7 @@ func (c *soakClient) runReservation(n int) error {
 	return err
 }
 
-// isValidExpiryResponse reports whether an answer says correctly that a reservation has expired.
+// isValidExpiryResponse reports whether a body is a reservation-expired error whose expiry time has really passed.
 func isValidExpiryResponse(body []byte) bool {
 	var p struct {
 		Code        string
@@ -199,7 +200,7 @@ func isValidExpiryResponse(body []byte) bool {
 		!p.Reservation.Expires.IsZero() && time.Now().After(p.Reservation.Expires)
 }
 
-// reserve returns the ID of a new reservation, or none when units were short.
+// reserve returns the ID of a new reservation, or an empty string if the request was rejected with 409.
 func (c *soakClient) reserve(n int) (string, error) {
 	sku := c.rand.IntN(soakSKUs)
 	body := map[string]any{"sku": soakSKU(sku), "quantity": 1 + c.rand.IntN(3), "ttl_seconds": 3 + c.rand.IntN(6)}
@@ -224,7 +225,7 @@ func (c *soakClient) reserve(n int) (string, error) {
 	return string(match[1]), nil
 }
 
-// sendWithRetries sends a request, to any node first, until it has a final answer.
+// sendWithRetries sends a request to each node in turn, starting with a random one, until it has a final response.
 func (c *soakClient) sendWithRetries(method, path, key string, body any) (apitest.Response, error) {
 	return sendWithRetries(c.run.nodes, c.rand.IntN(len(c.run.nodes)), clitest.Timeout, func(p *process) (apitest.Response, error) {
 		return apitest.CallWith(c.http, method, p.HTTP, path, key, body)
@@ -233,7 +234,7 @@ func (c *soakClient) sendWithRetries(method, path, key string, body any) (apites
 
 var reservationIDPattern = regexp.MustCompile(`"id": ?"([^"]+)"`)
 
-// sampleGauges takes samples and reports each window.
+// sampleGauges samples all gauges for the given duration, and logs a line after each window.
 func (s *soakRun) sampleGauges(duration time.Duration) {
 	every := min(soakSampleInterval, duration/4)
 	tick := time.NewTicker(every)
@@ -245,14 +246,15 @@ func (s *soakRun) sampleGauges(duration time.Duration) {
 			for _, g := range soakGauges {
 				v, err := g.read(p)
 				if err != nil || v <= 0 {
-					s.t.Fatalf("%s of %s: %v %v", g.name, p.id, v, err)
+					s.t.Fatalf("reading the %s of %s returned %v (error %v), want a positive value", g.name, p.id, v, err)
 				}
 				row = append(row, v)
 			}
 		}
 		s.samples = append(s.samples, row)
 		if len(s.samples)%samplesPerWindow == 0 {
-			s.t.Logf("%v: %d reservations, %d refusals, %d too late, %.0f", time.Since(s.began).Round(time.Second), s.reserved.Load(), s.rejected.Load(), s.expiredEarly.Load(), row)
+			s.t.Logf("%v: %d reservations, %d rejections, %d early expiries, gauges %.0f",
+				time.Since(s.began).Round(time.Second), s.reserved.Load(), s.rejected.Load(), s.expiredEarly.Load(), row)
 		}
 	}
 }
@@ -263,15 +265,15 @@ func (s *soakRun) stop() {
 	s.clients.Wait()
 }
 
-// report shows all full windows, per node and in total. Only the total must stay near the
-// second window: a node's values change whenever another becomes leader of a shard.
+// report logs all complete windows, per node and in total. Only the total must stay close to the second window,
+// because the values of a node change with the shards that it leads.
 func (s *soakRun) report() {
 	var table strings.Builder
 	for g, gauge := range soakGauges {
 		all := make([]float64, len(s.samples)/samplesPerWindow)
 		for n, node := range s.nodes {
 			fmt.Fprintf(&table, "\n%-4s %-16s", node.id, gauge.name)
-			for w, v := range s.windowValues(n*len(soakGauges)+g, gauge.least) {
+			for w, v := range s.windowValues(n*len(soakGauges)+g, gauge.useMinimum) {
 				fmt.Fprintf(&table, " %12.0f", v)
 				all[w] += v
 			}
@@ -280,18 +282,18 @@ func (s *soakRun) report() {
 		for w, sum := range all {
 			fmt.Fprintf(&table, " %12.0f", sum)
 			if w > 1 && math.Abs(sum-all[1]) > maxGaugeDrift*all[1] {
-				s.t.Errorf("%s: %.0f in the ten minutes from minute %.0f on, %.0f in those from minute %.0f on",
+				s.t.Errorf("%s is %.0f in the window from minute %.0f, want it close to the %.0f in the window from minute %.0f",
 					gauge.name, sum, float64(w)*soakWindow.Minutes(), all[1], soakWindow.Minutes())
 			}
 		}
 	}
 	took := time.Since(s.began)
-	s.t.Logf("%d reservations and %d refusals in %v (%.0f lives/s); %d samples, the last is %.0f; by ten minutes each:%s",
+	s.t.Logf("%d reservations and %d rejections in %v (%.0f per second); %d samples, the last is %.0f; by windows of ten minutes:%s",
 		s.reserved.Load(), s.rejected.Load(), took.Round(time.Second), float64(s.reserved.Load()+s.rejected.Load())/took.Seconds(),
 		len(s.samples), s.samples[len(s.samples)-1], &table)
 }
 
-// windowValues are the values of one gauge of one node by window: means, or minimums if least.
+// windowValues returns the mean or the minimum of column i of the samples, for each complete window.
 func (s *soakRun) windowValues(i int, useMinimum bool) []float64 {
 	all := make([]float64, len(s.samples)/samplesPerWindow)
 	for w := range all {
@@ -308,11 +310,11 @@ func (s *soakRun) windowValues(i int, useMinimum bool) []float64 {
 	return all
 }
 
-// verify checks that every unit has come back: nothing was sold for good, and all holds
-// end.
+// verify checks that every unit becomes available again. All sales were returned, and all other reservations
+// expire.
 func (s *soakRun) verify() {
 	if s.reserved.Load() == 0 || s.rejected.Load() == 0 {
-		s.t.Errorf("%d reservations and %d refusals", s.reserved.Load(), s.rejected.Load())
+		s.t.Errorf("got %d reservations and %d rejections, want at least one of each", s.reserved.Load(), s.rejected.Load())
 	}
 	for i := range soakSKUs {
 		await.Eventually(s.t, soakSKU(i)+" has all its units back", clitest.Timeout, func() error {
@@ -325,7 +327,7 @@ func (s *soakRun) verify() {
 	}
 }
 
-// residentMemory is what Linux counts as resident, in bytes.
+// residentMemory returns the resident set size of a process in bytes.
 func residentMemory(p *process) (float64, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
 	if err != nil {
@@ -356,13 +358,13 @@ func firstNumber(pattern *regexp.Regexp, text []byte, unit float64) (float64, er
 	return v * unit, err
 }
 
-// openFileCount counts what the process has open.
+// openFileCount returns the number of open file descriptors of a process.
 func openFileCount(p *process) (float64, error) {
 	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", p.cmd.Process.Pid))
 	return float64(len(open)), err
 }
 
-// diskBytes adds up the files of the data directory, ignoring those deleted meanwhile.
+// diskBytes returns the total size of the files in the data directory. It ignores files that are deleted meanwhile.
 func diskBytes(p *process) (sum float64, err error) {
 	err = filepath.WalkDir(p.dataDir(), func(_ string, d fs.DirEntry, err error) error {
 		if os.IsNotExist(err) {

@@ -11,8 +11,8 @@ import (
 	"stockade/router/api"
 )
 
-// checkReplicasAgree waits until all replicas of a shard have applied the same number of
-// commands, and compares their hashes. No test may write meanwhile.
+// checkReplicasAgree waits until all replicas of each shard have applied the same number of commands, and compares
+// their state hashes. The test must not write meanwhile.
 func checkReplicasAgree(t *testing.T, nodes []*process) {
 	t.Helper()
 	var view api.Cluster
@@ -24,7 +24,7 @@ func checkReplicasAgree(t *testing.T, nodes []*process) {
 			break
 		}
 		if time.Now().After(deadline) {
-			t.Errorf("replicas after %v without a command: %v", clitest.Timeout, err)
+			t.Errorf("the replicas did not converge within %v: %v", clitest.Timeout, err)
 			return
 		}
 		<-time.After(50 * time.Millisecond)
@@ -38,11 +38,11 @@ func checkReplicasAgree(t *testing.T, nodes []*process) {
 	}
 }
 
-// checkAppliedCountsEqual is an error if a replica is missing or behind.
+// checkAppliedCountsEqual returns an error if a replica is missing or has applied a different number of commands.
 func checkAppliedCountsEqual(view *api.Cluster, nodes int) error {
 	for _, s := range view.Shards {
 		if len(s.Replicas) != nodes {
-			return fmt.Errorf("shard %d: %d of %d replicas answer", s.Shard, len(s.Replicas), nodes)
+			return fmt.Errorf("shard %d: %d of %d replicas respond", s.Shard, len(s.Replicas), nodes)
 		}
 		for _, r := range s.Replicas[1:] {
 			if first := s.Replicas[0]; r.Applied != first.Applied {

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 
 	"stockade/cmd/stockade/server"
@@ -21,7 +20,7 @@ import (
 	"stockade/router/client"
 )
 
-// createCertificates makes certificates for processes in a directory, each for its name and address.
+// createCertificates creates a certificate in dir for the name and the address of each process.
 func createCertificates(t *testing.T, dir string, all []*process) {
 	t.Helper()
 	args := []string{"certs", "make", dir}
@@ -35,20 +34,8 @@ func createCertificates(t *testing.T, dir string, all []*process) {
 	runCommand(t, args...).Expect(t, clitest.ExitOK)
 }
 
-// restart stops a process and starts it with other arguments at the end.
-func (p *process) restart(t *testing.T, extraArgs ...string) {
-	t.Helper()
-	p.signal(t, syscall.SIGTERM)
-	if code := p.wait(t); code != clitest.ExitOK {
-		t.Errorf("%s ended with %d", p.id, code)
-	}
-	p.args = append(p.args, extraArgs...)
-	p.start(t)
-	p.waitUntilReady(t)
-}
-
-// TestSecurityChangesUnderLoad turns a plain cluster into a secure one by two rolling restarts, and its
-// clients to TLS and a token. Then it changes its gossip keys, its certificates and its authority. No request fails.
+// TestSecurityChangesUnderLoad enables TLS in a running cluster by two rolling restarts, and switches its clients
+// to TLS and a token. It then rotates the gossip keys, the certificates and the CA. No request may fail.
 func TestSecurityChangesUnderLoad(t *testing.T) {
 	nodes, dir := newNodes(t.TempDir()), filepath.Join(t.TempDir(), "certs")
 	for _, p := range nodes {
@@ -74,10 +61,10 @@ func TestSecurityChangesUnderLoad(t *testing.T) {
 	})
 	r := runCommand(t, "doctor", "--ops-url", "https://"+nodes[1].Ops, "--certs", dir)
 	if !strings.Contains(r.Stdout, "node n1 also accepts connections without TLS") || !strings.Contains(router.logTail(), "--accept-plain") {
-		t.Errorf("it is not said that plain connections are accepted: %s", r.Stdout)
+		t.Errorf("want the doctor and the router's log to warn about connections without TLS; the doctor printed: %s", r.Stdout)
 	}
 
-	// Clients get a token before they need it, and no certificate.
+	// Clients get a token before it is required. They get no certificate.
 	made := runCommand(t, "token", "make", "shop", "--role", "sell", "--ops-url", "https://"+nodes[1].Ops, "--certs", filepath.Join(dir, "n2"))
 	made.Expect(t, clitest.ExitOK)
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[1].HTTP, "/v1/skus/plain/availability", "", nil)
@@ -102,7 +89,7 @@ func TestSecurityChangesUnderLoad(t *testing.T) {
 		rotateSecrets(t, dir, all, 2, "use", "make")
 		waitForReservations(t, sold, sold.Load()+100)
 		rotateSecrets(t, dir, all, 3, "remove", "remove-authority")
-		for _, p := range nodes { // new connections, by the new authority alone
+		for _, p := range nodes { // The new connections can use only the new CA.
 			p.restart(t)
 			waitForReservations(t, sold, sold.Load()+100)
 		}
@@ -110,22 +97,22 @@ func TestSecurityChangesUnderLoad(t *testing.T) {
 	for sku, want := range sold {
 		r := runCommand(t, "sku", "get", sku, "--ops-url", "https://"+nodes[1].Ops, "--certs", filepath.Join(dir, "n2"), "--json")
 		if !strings.Contains(r.Stdout, fmt.Sprintf(`"reserved":%d,`, want)) {
-			t.Errorf("%d of %s were sold: %s %s", want, sku, r.Stdout, r.Stderr)
+			t.Errorf("want %d reserved units of %s, got: %s %s", want, sku, r.Stdout, r.Stderr)
 		}
 	}
 	runCommand(t, "health", "--ops-url", "http://"+nodes[1].Ops).Expect(t, clitest.ExitError, "400", "use https://")
 	runCommand(t, "health", "--ops-url", "https://"+nodes[1].Ops).Expect(t, clitest.ExitError, "--certs or STOCKADE_CERTS")
 }
 
-// rotateSecrets does one step of changing the gossip keys and the authority, and waits until all
-// processes have taken it over.
+// rotateSecrets performs one step of the rotation of the gossip keys and the CA, and waits until all processes have
+// reloaded both.
 func rotateSecrets(t *testing.T, dir string, all []*process, step int, keys, authority string) {
 	t.Helper()
 	file := filepath.Join(dir, server.GossipKeys)
 	args := []string{"cluster", "keys", keys, "--gossip-key-file", file}
 	if keys != "add" {
 		names := strings.Fields(runCommand(t, "cluster", "keys", "list", "--gossip-key-file", file).Stdout)
-		args = append(args, names[len(names)-1]) // the one that is not sent with
+		args = append(args, names[len(names)-1]) // The last key is not the primary key.
 	}
 	runCommand(t, args...).Expect(t, clitest.ExitOK)
 	for _, p := range all {
@@ -135,7 +122,7 @@ func rotateSecrets(t *testing.T, dir string, all []*process, step int, keys, aut
 	}
 	runCommand(t, "certs", authority, dir).Expect(t, clitest.ExitOK)
 	for _, p := range all {
-		await.Eventually(t, p.id+" takes over the change", clitest.Timeout, func() error {
+		await.Eventually(t, p.id+" reloads its keys and certificates", clitest.Timeout, func() error {
 			for _, msg := range []string{"reloaded the gossip keys", "reloaded the certificates"} {
 				if n := strings.Count(p.logTail(), msg); n < step {
 					return errors.New(msg + " only " + fmt.Sprint(n) + " times")

@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -95,7 +94,7 @@ func upgradeFrom(t *testing.T, from *release) {
 // upgradeRun is a cluster whose processes change their version.
 type upgradeRun struct {
 	t         *testing.T
-	format    format.Version // that the cluster uses
+	format    format.Version // the format that the cluster uses
 	nodes     []*process
 	router    *process
 	shop      *replayShop
@@ -142,7 +141,8 @@ func (u *upgradeRun) restart(p *process, program string) {
 	u.check()
 }
 
-// leadEvenShards makes a node the leader of the even shards, so that both versions lead some shards and follow in others.
+// leadEvenShards makes a node the leader of the even shards, so that both versions lead some shards and follow in
+// others.
 func (u *upgradeRun) leadEvenShards(node *process) {
 	u.t.Helper()
 	for shard := 0; shard < len(getCluster(u.t, node).Shards); shard += 2 {
@@ -171,7 +171,7 @@ func (u *upgradeRun) check() {
 	u.whileSalesStopped(func() { checkReplicasAgree(u.t, u.nodes) })
 }
 
-// whileSalesStopped holds the campaign's clients back while it calls f. If the format supports it, it also stops all
+// whileSalesStopped pauses the campaign's clients while it calls f. If the format supports it, it also stops all
 // sales through one process, and resumes them through another.
 func (u *upgradeRun) whileSalesStopped(f func()) {
 	u.t.Helper()
@@ -235,7 +235,7 @@ func waitForSnapshots(t *testing.T, node *process, since time.Time, shards int) 
 	})
 }
 
-// finishUpgrade has the cluster of some nodes use the newest format.
+// finishUpgrade finalizes an upgrade, and waits until the given nodes use the newest format.
 func finishUpgrade(t *testing.T, nodes ...*process) {
 	t.Helper()
 	runCommand(t, "cluster", "upgrade", "--ops-url", "http://"+nodes[0].Ops).Expect(t, clitest.ExitOK)
@@ -244,32 +244,15 @@ func finishUpgrade(t *testing.T, nodes ...*process) {
 	}
 }
 
-// waitForFormat waits until a node writes a format.
+// waitForFormat waits until a process reports that the cluster uses the given format.
 func waitForFormat(t *testing.T, p *process, f format.Version) {
 	t.Helper()
 	await.Eventually(t, fmt.Sprintf("%s writes format %d", p.id, f), clitest.Timeout, func() error {
 		if now := getCluster(t, p).Format; now != int(f) {
-			return fmt.Errorf("it writes format %d", now)
+			return fmt.Errorf("the format is %d", now)
 		}
 		return nil
 	})
-}
-
-// stop ends a process as service managers do.
-func (p *process) stop(t *testing.T) {
-	t.Helper()
-	p.signal(t, syscall.SIGTERM)
-	if code := p.wait(t); code != clitest.ExitOK {
-		t.Errorf("%s ended with %d", p.id, code)
-	}
-}
-
-// startVersion starts a process in another version; "": this one.
-func (p *process) startVersion(t *testing.T, program string) {
-	t.Helper()
-	p.program = program
-	p.start(t)
-	p.waitUntilReady(t)
 }
 
 func getCluster(t *testing.T, p *process) (c api.Cluster) {
@@ -278,17 +261,17 @@ func getCluster(t *testing.T, p *process) (c api.Cluster) {
 	return c
 }
 
-// replayShop buys, and remembers what it was told.
+// replayShop places orders during an upgrade, and checks that every process replays their original responses.
 type replayShop struct {
 	t         *testing.T
 	processes []*process
 	requests  []keyedRequest
-	soldIDs   []string // ids of reservations
+	soldIDs   []string // reservation IDs
 
 	finalized bool // whether the cluster uses the newest format
 }
 
-// keyedRequest is a request with a key, and the first answer.
+// keyedRequest is a request with an idempotency key, and its first response.
 type keyedRequest struct {
 	path, key     string
 	body          any
@@ -296,7 +279,7 @@ type keyedRequest struct {
 }
 
 const (
-	limitedSKU   = "upgrade-tee" // each buyer may have one
+	limitedSKU   = "upgrade-tee" // has a per-buyer limit of one
 	unlimitedSKU = "upgrade-mug"
 
 	probeSKU = "upgrade-probe" // shows whether sales are stopped
@@ -309,7 +292,8 @@ func (s *replayShop) createSKUs() {
 	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+probeSKU, "", map[string]any{"on_hand": 1_000_000})
 }
 
-// orderAndReplay has a new buyer buy a cart and return a part. Then it repeats all that was ever asked.
+// orderAndReplay confirms a cart for a new buyer, and returns one unit. It then retries all earlier requests on
+// every process, and checks that each process enforces the per-buyer limit.
 func (s *replayShop) orderAndReplay() {
 	s.t.Helper()
 	n := len(s.soldIDs)
@@ -325,12 +309,12 @@ func (s *replayShop) orderAndReplay() {
 		}
 		more := api.ReserveRequest{SKU: limitedSKU, Quantity: 1, BuyerID: fmt.Sprintf("buyer-%d", (n+i)%len(s.soldIDs))}
 		if resp := s.sendWithRetries(p, http.StatusConflict, "/v1/reservations", "", more); !bytes.Contains(resp.Body, []byte("buyer-limit-exceeded")) {
-			s.t.Errorf("%s lets a buyer have more: %s", p.id, resp.Body)
+			s.t.Errorf("%s rejected a request above the limit with %s, want buyer-limit-exceeded", p.id, resp.Body)
 		}
 	}
 }
 
-// sendFirstAttempt sends a request for the first time.
+// sendFirstAttempt sends a request for the first time, records it for later retries, and returns the response.
 func (s *replayShop) sendFirstAttempt(path, key string, body any) map[string]any {
 	s.t.Helper()
 	q := keyedRequest{path: path, key: key, body: body}
@@ -339,19 +323,20 @@ func (s *replayShop) sendFirstAttempt(path, key string, body any) map[string]any
 	return q.firstResponse
 }
 
-// sendWithRetries sends a request to a process until it has a final answer.
+// sendWithRetries sends a request to one process until it has a final response. The response must have the status
+// want, or any successful status if want is 0.
 func (s *replayShop) sendWithRetries(p *process, want int, path, key string, body any) apitest.Response {
 	s.t.Helper()
 	resp, err := sendWithRetries([]*process{p}, 0, clitest.Timeout, func(p *process) (apitest.Response, error) {
 		return apitest.Call(http.MethodPost, p.HTTP, path, key, body)
 	})
 	if err != nil || want != 0 && resp.Status != want || want == 0 && resp.Status >= http.StatusBadRequest {
-		s.t.Fatalf("%s %s, key %s: %v, %d %s", p.id, path, key, err, resp.Status, resp.Body)
+		s.t.Fatalf("%s: %s with the key %s returned error %v and the unexpected status %d: %s", p.id, path, key, err, resp.Status, resp.Body)
 	}
 	return resp
 }
 
-// expectSameResponse compares an answer with the first one.
+// expectSameResponse checks that the response to a retry matches the first response.
 func (s *replayShop) expectSameResponse(q keyedRequest, resp apitest.Response) {
 	s.t.Helper()
 	var now map[string]any
@@ -365,11 +350,11 @@ func (s *replayShop) expectSameResponse(q keyedRequest, resp apitest.Response) {
 	}
 	delete(now, "status_now")
 	if !reflect.DeepEqual(now, want) {
-		s.t.Errorf("%s, key %s: first %v, now %v", q.path, q.key, want, now)
+		s.t.Errorf("%s with the key %s first returned %v, but the retry returned %v", q.path, q.key, want, now)
 	}
 }
 
-// startEventExport has a version bring the events to a file.
+// startEventExport runs "stockade events" with the given binary, and waits until it has written to eventsFile.
 func (s *replayShop) startEventExport(program string) *exec.Cmd {
 	s.t.Helper()
 	cmd := exec.Command(program, "events", "--after", "0", "--to", s.eventsFile(), "--target", s.processes[0].HTTP, "--target", s.processes[1].HTTP)
@@ -378,10 +363,10 @@ func (s *replayShop) startEventExport(program string) *exec.Cmd {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
-	await.Eventually(s.t, "events come", clitest.Timeout, func() error {
+	await.Eventually(s.t, "the first events are exported", clitest.Timeout, func() error {
 		f, err := os.Stat(s.eventsFile())
 		if err == nil && f.Size() == 0 {
-			err = errors.New("there are none")
+			err = errors.New("the file is empty")
 		}
 		return err
 	})
@@ -390,8 +375,8 @@ func (s *replayShop) startEventExport(program string) *exec.Cmd {
 
 func (s *replayShop) eventsFile() string { return filepath.Join(s.processes[0].dir, "events.jsonl") }
 
-// finishEventExport has this version go on with the events of the released one: no change comes twice, and by the last ones all
-// reservations are as the cluster says.
+// finishEventExport kills the exporter of the release, and lets the current version continue its file. No change
+// may be exported twice, and the last event of each reservation must match the cluster.
 func (s *replayShop) finishEventExport(reader *exec.Cmd) {
 	s.t.Helper()
 	_, _ = reader.Process.Kill(), reader.Wait()
@@ -401,7 +386,7 @@ func (s *replayShop) finishEventExport(reader *exec.Cmd) {
 	for _, id := range s.soldIDs {
 		var r api.Reservation
 		apitest.MustCall(s.t, http.StatusOK, http.MethodGet, s.processes[0].HTTP, "/v1/reservations/"+id, "", nil).Decode(s.t, &r)
-		r.Returned = nil // the released version does not write it down
+		r.Returned = nil // The release does not export this field.
 		want[id] = reservationJSON(&r)
 	}
 	await.Eventually(s.t, "all events were read", clitest.Timeout, func() error {
@@ -409,10 +394,11 @@ func (s *replayShop) finishEventExport(reader *exec.Cmd) {
 		for line := range strings.Lines(testfile.Read(s.t, s.eventsFile())) {
 			var e api.Event
 			if err := json.Unmarshal([]byte(line), &e); err != nil {
-				return err // it is being written
+				return err // The line is still being written.
 			}
-			if seen[e.ID] && !strings.HasSuffix(string(e.Type), ".present") { // a reader that was cut off meanwhile is told again what there is
-				s.t.Fatalf("twice: %s", line)
+			// An exporter that was disconnected receives the current state again.
+			if seen[e.ID] && !strings.HasSuffix(string(e.Type), ".present") {
+				s.t.Fatalf("an event was exported twice, want once: %s", line)
 			}
 			seen[e.ID] = true
 			if r := e.Data.Reservation; r != nil && want[r.ID] != "" {

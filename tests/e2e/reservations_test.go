@@ -16,15 +16,15 @@ import (
 	"stockade/router/api"
 )
 
-// What a shop's engineer ran into, each on a cluster of several shards of which the leader of one is killed.
+// These tests cover features that span several shards, most of them while a leader is killed.
 
-// createSKU creates a SKU.
+// createSKU creates a SKU through a node.
 func createSKU(t *testing.T, at *process, sku string, policy map[string]any) {
 	t.Helper()
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, at.Ops, "/v1/skus/"+sku, "", policy)
 }
 
-// callAnyNode has some node answer a request, also while another one is dead.
+// callAnyNode sends a request to the nodes in turn until it has a final response, which must have the status want.
 func callAnyNode(t *testing.T, nodes []*process, want int, method, path, key string, body any) apitest.Response {
 	t.Helper()
 	resp, err := sendWithRetries(nodes, 0, clitest.Timeout, func(n *process) (apitest.Response, error) {
@@ -34,12 +34,12 @@ func callAnyNode(t *testing.T, nodes []*process, want int, method, path, key str
 		return apitest.Call(method, n.HTTP, path, key, body)
 	})
 	if err != nil || resp.Status != want {
-		t.Fatalf("%s %s: %v, %d, not %d: %s", method, path, err, resp.Status, want, resp.Body)
+		t.Fatalf("%s %s: error %v, status %d, want status %d: %s", method, path, err, resp.Status, want, resp.Body)
 	}
 	return resp
 }
 
-// reserveLines reserves a cart, and gives the answer as a reservation or as a problem.
+// reserveLines reserves a cart. It returns the reservation, or the problem if the request is rejected.
 func reserveLines(t *testing.T, at *process, key, buyer string, lines ...api.Line) (r api.Reservation, p api.Problem) {
 	t.Helper()
 	resp, err := apitest.Call(http.MethodPost, at.HTTP, "/v1/reservations", key, api.ReserveRequest{Lines: lines, BuyerID: buyer})
@@ -54,8 +54,8 @@ func reserveLines(t *testing.T, at *process, key, buyer string, lines ...api.Lin
 	return r, p
 }
 
-// TestRejectionAfterSaleEnds: when all units are held and the sale is over, nobody is told that there are too few units,
-// and nobody waits for some.
+// TestRejectionAfterSaleEnds reserves all units of a SKU and lets its sale end. Later requests must be rejected
+// with sale-not-open. They must not report insufficient stock or wait for units.
 func TestRejectionAfterSaleEnds(t *testing.T) {
 	nodes := sharedNodes(t)
 	createSKU(t, nodes[0], "ending", map[string]any{"on_hand": 1})
@@ -70,17 +70,18 @@ func TestRejectionAfterSaleEnds(t *testing.T) {
 		return nil
 	})
 	nodes[leaderIndex(t, nodes, shardOfID(held.ID))].kill(t)
-	for i := range 24 { // on all shards
+	for i := range 24 { // The keys are spread over all shards.
 		var p api.Problem
 		body := map[string]any{"sku": "ending", "quantity": 1, "wait_ms": i % 2 * 3000}
 		callAnyNode(t, nodes, http.StatusConflict, http.MethodPost, "/v1/reservations", fmt.Sprintf("ending-%d", i), body).Decode(t, &p)
 		if p.Code != "sale-not-open" {
-			t.Errorf("request %d: %+v", i, p)
+			t.Errorf("request %d was rejected with %+v, want sale-not-open", i, p)
 		}
 	}
 }
 
-// TestRejectionDetails: a refused cart names every SKU that it lacks, and a key that was used before the fields that differ.
+// TestRejectionDetails checks that a rejected cart lists every SKU with insufficient stock, and that a reused
+// idempotency key names the fields that differ.
 func TestRejectionDetails(t *testing.T) {
 	nodes := sharedNodes(t)
 	lines := []api.Line{{SKU: "lack-a", Quantity: 2}, {SKU: "lack-b", Quantity: 1}, {SKU: "lack-c", Quantity: 5}, {SKU: "lack-d", Quantity: 3}}
@@ -88,9 +89,9 @@ func TestRejectionDetails(t *testing.T) {
 		createSKU(t, nodes[0], l.SKU, map[string]any{"on_hand": []int{1, 100, 4, 0}[i]})
 	}
 	want := []api.Shortage{{SKU: "lack-a", Requested: 2, Available: 1}, {SKU: "lack-c", Requested: 5, Available: 4}, {SKU: "lack-d", Requested: 3}}
-	for i, key := range []string{"lack-1", "lack-2", "", ""} { // the last ones may be refused without asking a shard
+	for i, key := range []string{"lack-1", "lack-2", "", ""} { // A router may reject keyless requests without a shard.
 		if _, p := reserveLines(t, nodes[i%3], key, "", lines...); p.Code != "insufficient-stock" || !slices.Equal(p.Shortages, want) {
-			t.Errorf("request %d: %+v", i, p)
+			t.Errorf("request %d was rejected with %+v, want insufficient-stock with three shortages", i, p)
 		}
 	}
 	first := api.Line{SKU: "lack-b", Quantity: 1}
@@ -98,18 +99,18 @@ func TestRejectionDetails(t *testing.T) {
 	second := first
 	second.Quantity = 2
 	if _, p := reserveLines(t, nodes[1], "lack-key", "ann", second); p.Code != "idempotency-key-reused" || len(p.Errors) != 1 || *p.Errors[0].Pointer != "/lines" {
-		t.Errorf("another quantity: %+v", p)
+		t.Errorf("reusing the key with another quantity returned %+v, want idempotency-key-reused for /lines", p)
 	}
 }
 
-// TestCartChanges: who holds two of a limit of three gets the third one, whichever shard has it, and keeps both if there
-// is none. The leader of the cart's shard is killed meanwhile.
+// TestCartChanges raises a reservation from two units to the limit of three, whichever shard has the last unit. A
+// rejected change must leave the reservation as it was. The leader of the home shard is killed meanwhile.
 func TestCartChanges(t *testing.T) {
 	nodes := sharedNodes(t)
 	createSKU(t, nodes[0], "tee", map[string]any{"on_hand": 12, "max_per_buyer": 3})
 	createSKU(t, nodes[0], "cap", map[string]any{"on_hand": 3})
 	held, _ := reserveLines(t, nodes[0], "order-1", "ann", api.Line{SKU: "tee", Quantity: 2})
-	for i := range 9 { // one unit is left, somewhere
+	for i := range 9 { // This leaves one unit, in any shard.
 		reserveLines(t, nodes[i%3], fmt.Sprintf("others-%d", i), fmt.Sprintf("buyer-%d", i), api.Line{SKU: "tee", Quantity: 1})
 	}
 	change := func(first int, id, key string, body any) (r api.Reservation, p api.Problem) {
@@ -132,37 +133,39 @@ func TestCartChanges(t *testing.T) {
 	nodes[killed].kill(t)
 	r, p := change(killed, held.ID, "change-1", three)
 	if want := three["lines"]; r.ID != held.ID || r.Revision != 2 || !slices.Equal(r.Lines, want.([]api.Line)) {
-		t.Fatalf("from two to three: %+v, %+v", r, p)
+		t.Fatalf("the change to three units returned %+v and %+v, want revision 2 with the new lines", r, p)
 	}
 	if again, _ := change(killed+1, held.ID, "change-1", three); again.Revision != 2 {
-		t.Errorf("repeated: %+v", again)
+		t.Errorf("the retry of the change returned %+v, want revision 2", again)
 	}
 	startAll(t, nodes)
 	four := map[string]any{"lines": []api.Line{{SKU: "tee", Quantity: 4}}}
 	if _, p := change(0, held.ID, "change-2", four); p.Code != "buyer-limit-exceeded" {
-		t.Errorf("beyond the limit: %+v", p)
+		t.Errorf("a change above the limit returned %+v, want buyer-limit-exceeded", p)
 	}
 	other, _ := reserveLines(t, nodes[0], "order-2", "", api.Line{SKU: "cap", Quantity: 1})
-	if _, p := change(0, other.ID, "change-3", map[string]any{"lines": []api.Line{{SKU: "cap", Quantity: 3}}}); p.Code != "insufficient-stock" || *p.Requested != 2 || *p.Available != 1 {
-		t.Errorf("more than there is: %+v", p)
+	if _, p := change(0, other.ID, "change-3", map[string]any{"lines": []api.Line{{SKU: "cap", Quantity: 3}}}); p.Code != "insufficient-stock" ||
+		*p.Requested != 2 || *p.Available != 1 {
+		t.Errorf("a change above the stock returned %+v, want insufficient-stock with 2 requested and 1 available", p)
 	}
 	if r, p := change(0, other.ID, "login", map[string]any{"buyer_id": "bob"}); r.BuyerID != "bob" || r.Lines[0].Quantity != 1 {
-		t.Errorf("a guest logs in: %+v, %+v", r, p)
+		t.Errorf("setting the buyer returned %+v and %+v, want bob with one unit", r, p)
 	}
 	var now api.Reservation
-	apitest.MustCall(t, http.StatusCreated, http.MethodPost, nodes[1].HTTP, "/v1/reservations", "order-2", api.ReserveRequest{Lines: []api.Line{{SKU: "cap", Quantity: 1}}}).Decode(t, &now)
+	apitest.MustCall(t, http.StatusCreated, http.MethodPost, nodes[1].HTTP, "/v1/reservations", "order-2",
+		api.ReserveRequest{Lines: []api.Line{{SKU: "cap", Quantity: 1}}}).Decode(t, &now)
 	if now.ID != other.ID || now.BuyerID != "bob" || now.StatusNow != "reserved" {
-		t.Errorf("the first request again: %+v", now)
+		t.Errorf("the retry of the reserve request returned %+v, want the same reservation, reserved for bob", now)
 	}
 	for sku, reserved := range map[string]int64{"tee": 12, "cap": 2} {
 		if got := reconcileStock(t, nodes[0].addresses, sku); got.Reserved != reserved {
-			t.Errorf("%s: %+v", sku, got.Sums)
+			t.Errorf("%s has the stock %+v, want %d reserved units", sku, got.Sums, reserved)
 		}
 	}
 }
 
-// TestBundles: units of a SKU with components are sold from all nodes until one of these is used up, while a leader is killed.
-// Each holds its parts or nothing, and repeated requests take none.
+// TestBundles reserves a bundle through all nodes until one component runs out, while a leader is killed. Each
+// request must reserve all components or none, and a retry must reserve no further units.
 func TestBundles(t *testing.T) {
 	const lamps, bulbs, tried = 10, 40, 14
 	nodes := sharedNodes(t)
@@ -190,7 +193,7 @@ func TestBundles(t *testing.T) {
 	for i := range tried {
 		r, code := reserve(i, i)
 		if i < lamps && !slices.Equal(r.Lines, parts) || i >= lamps && code != "insufficient-stock" {
-			t.Fatalf("bundle %d: %+v, %s", i, r, code)
+			t.Fatalf("request %d returned %+v and the code %q, want all components while stock lasts, and then insufficient-stock", i, r, code)
 		}
 		if i < lamps {
 			sold = append(sold, r.ID)
@@ -202,23 +205,24 @@ func TestBundles(t *testing.T) {
 	startAll(t, nodes)
 	for i, id := range sold {
 		if again, code := reserve(i+1, i); again.ID != id || !slices.Equal(again.Lines, parts) {
-			t.Errorf("bundle %d again: %+v, %s", i, again, code)
+			t.Errorf("the retry of request %d returned %+v and the code %q, want the original reservation", i, again, code)
 		}
 	}
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[1].HTTP, "/v1/reservations/"+sold[0]+"/cancel", "", nil)
 	var a api.Availability
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[2].HTTP, "/v1/skus/bundle/availability?consistency=strong", "", nil).Decode(t, &a)
 	if a.Available != 1 {
-		t.Errorf("after a cancellation: %+v", a)
+		t.Errorf("after a cancellation, the availability is %+v, want one bundle", a)
 	}
 	for sku, reserved := range map[string]int64{"bundle-lamp": lamps - 1, "bundle-bulb": 3 * (lamps - 1), "bundle": 0} {
 		if got := reconcileStock(t, nodes[0].addresses, sku); got.Reserved != reserved {
-			t.Errorf("%s: %+v", sku, got.Sums)
+			t.Errorf("%s has the stock %+v, want %d reserved units", sku, got.Sums, reserved)
 		}
 	}
 }
 
-// TestBuyerLimitSetDuringSale: a limit for buyers that is set while a SKU sells counts what they hold and have bought.
+// TestBuyerLimitSetDuringSale checks that a per-buyer limit counts the units that were reserved or sold before it
+// was set.
 func TestBuyerLimitSetDuringSale(t *testing.T) {
 	nodes := sharedNodes(t)
 	createSKU(t, nodes[0], "drop", map[string]any{"on_hand": 200})
@@ -237,7 +241,7 @@ func TestBuyerLimitSetDuringSale(t *testing.T) {
 	for _, row := range []struct {
 		buyer   string
 		counted int64
-		status  int // of two more
+		status  int // of a request for two more units
 		says    string
 	}{
 		{"reseller", 50, http.StatusConflict, "buyer-limit-exceeded"}, {"regular", 1, http.StatusConflict, "buyer-limit-exceeded"},
@@ -248,13 +252,13 @@ func TestBuyerLimitSetDuringSale(t *testing.T) {
 		more := api.ReserveRequest{SKU: "drop", Quantity: 2, BuyerID: row.buyer}
 		a := callAnyNode(t, nodes, row.status, http.MethodPost, "/v1/reservations", "drop-more-"+row.buyer, &more)
 		if b.Counted != row.counted || !strings.Contains(string(a.Body), row.says) {
-			t.Errorf("%s has %d: %s", row.buyer, b.Counted, a.Body)
+			t.Errorf("%s has %d counted units and got %s, want %d units and %s", row.buyer, b.Counted, a.Body, row.counted, row.says)
 		}
 	}
 }
 
-// TestShipmentsAndCounts: what is shipped leaves the house, and takes nothing that is for sale. Meanwhile the shelf is counted, and
-// the count is brought in late, and twice.
+// TestShipmentsAndCounts checks that shipments reduce the on-hand level but not the available units. An inventory
+// count from before the shipments is then reported late, and twice.
 func TestShipmentsAndCounts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
@@ -262,7 +266,7 @@ func TestShipmentsAndCounts(t *testing.T) {
 	nodes := sharedNodes(t)
 	createSKU(t, nodes[0], "crate", map[string]any{"on_hand": 60})
 	var sold []string
-	for i := range 12 { // at all shards
+	for i := range 12 { // The buyers are spread over all shards.
 		r, _ := reserveLines(t, nodes[i%3], fmt.Sprintf("crate-%d", i), fmt.Sprintf("buyer-%d", i), api.Line{SKU: "crate", Quantity: 2})
 		apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[i%3].HTTP, "/v1/reservations/"+r.ID+"/confirm", "", nil)
 		sold = append(sold, r.ID)
@@ -270,7 +274,7 @@ func TestShipmentsAndCounts(t *testing.T) {
 	parcel := map[string]any{"lines": []api.Line{{SKU: "crate", Quantity: 1}}}
 	expectStock := func(onHand, available int64) {
 		t.Helper()
-		await.Eventually(t, "the books are right", clitest.Timeout, func() error {
+		await.Eventually(t, "the SKU has the expected stock", clitest.Timeout, func() error {
 			var s api.SKU
 			callAnyNode(t, nodes, http.StatusOK, http.MethodGet, "/v1/skus/crate?consistency=strong", "", nil).Decode(t, &s)
 			if s.OnHand != onHand || s.Available != available || s.Committed != onHand-available {
@@ -290,14 +294,15 @@ func TestShipmentsAndCounts(t *testing.T) {
 		}
 	}
 	expectStock(48, 36)
-	for range 2 { // two were missing before the first parcel left
+	for range 2 { // The count found two units missing before the first shipment.
 		callAnyNode(t, nodes, http.StatusOK, http.MethodPost, "/v1/skus/crate/count", "night", map[string]any{"counted": 58, "booked": 60})
 	}
 	expectStock(46, 34)
 	reconcileStock(t, nodes[(killed+1)%len(nodes)].addresses, "crate")
 }
 
-// TestWaitlistSurvivesFailover: buyers of all shards stand on one list, whose leader is killed. What comes in then goes to the first of them.
+// TestWaitlistSurvivesFailover puts buyers from all shards on one waitlist, and kills the leader of the anchor
+// shard. Incoming units must go to the first entries.
 func TestWaitlistSurvivesFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
@@ -316,16 +321,16 @@ func TestWaitlistSurvivesFailover(t *testing.T) {
 	}
 	nodes[leaderIndex(t, nodes, int(allocator.Anchor("vinyl", sharedShardCount)))].kill(t)
 	if again := join(3); again.ID != waiting[3] || again.Status != api.StatusWaiting {
-		t.Errorf("repeated: %+v", again)
+		t.Errorf("the retry returned %+v, want the same waiting entry", again)
 	}
 	expectOffers := func(first int) {
 		t.Helper()
-		await.Eventually(t, fmt.Sprint(first, " have got one"), clitest.Timeout, func() error {
+		await.Eventually(t, fmt.Sprint(first, " entries have an offer"), clitest.Timeout, func() error {
 			for i, id := range waiting {
 				var r api.Reservation
 				callAnyNode(t, nodes, http.StatusOK, http.MethodGet, "/v1/reservations/"+id, "", nil).Decode(t, &r)
 				if (r.Status == api.StatusReserved) != (i < first) {
-					return fmt.Errorf("place %d: %+v", i+1, r)
+					return fmt.Errorf("position %d: %+v", i+1, r)
 				}
 			}
 			return nil
@@ -340,7 +345,7 @@ func TestWaitlistSurvivesFailover(t *testing.T) {
 	expectOffers(4)
 }
 
-// leaderIndex finds the node that leads a shard.
+// leaderIndex returns the index of the node that leads a shard, or -1 if the shard has no leader.
 func leaderIndex(t *testing.T, nodes []*process, shard int) int {
 	t.Helper()
 	var view api.Cluster

@@ -9,7 +9,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// mustReserve makes a reservation, and gives its id.
+// mustReserve creates a reservation and returns its ID.
 func (b *browser) mustReserve(body string) string {
 	b.t.Helper()
 	var held struct{ ID string }
@@ -17,12 +17,13 @@ func (b *browser) mustReserve(body string) string {
 	return held.ID
 }
 
-// checkOrderLookup answers the phone: "I was charged and have nothing", "one more, please", "forget me".
+// checkOrderLookup covers the tasks of customer support: finding an order, releasing a reservation, resetting a
+// buyer's limit and erasing personal data.
 func (b *browser) checkOrderLookup() {
 	b.callAPI("PUT", b.adminURL+"/v1/skus/scarf", `{"on_hand":9,"max_per_buyer":2}`, nil)
 	const anna = `{"sku":"scarf","buyer_id":"anna.müller@example.org",`
 	b.mustReserve(anna + `"quantity":1,"reference":"W-10023","ttl_seconds":1}`)
-	b.visit("/#/sku/scarf", `document.querySelector('.hero .number')?.textContent === '9'`) // it has expired
+	b.visit("/#/sku/scarf", `document.querySelector('.hero .number')?.textContent === '9'`) // The reservation has expired.
 	paid := b.mustReserve(anna + `"quantity":2,"reference":"W-10024"}`)
 	b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/confirm", "", nil)
 	b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/ship", "", nil)
@@ -47,8 +48,8 @@ func (b *browser) checkOrderLookup() {
 	b.waitForText("No orders found")
 }
 
-// TestSalesReport makes up one with known answers: of SKU i there are 1 + i%5 units, and i%7 buyers want one each. Then each tenth gets a delivery of 4, of which
-// one is broken.
+// TestSalesReport simulates a sale with known results, and checks the report pages. SKU i has 1 + i%5 units, and
+// i%7 buyers request one unit each. Every tenth SKU is then restocked with 4 units, one of which is written off.
 func TestSalesReport(t *testing.T) {
 	const skus = 300
 	b := openBrowser(t, startDevCluster(t))
@@ -60,7 +61,9 @@ func TestSalesReport(t *testing.T) {
 	want := make(map[string]string)
 	var sold, soldOut, rejected int
 	for i := range skus {
-		sku, units, buyers := fmt.Sprintf("E-%03d", i), 1+i%5, i%7
+		sku := fmt.Sprintf("E-%03d", i)
+		units := 1 + i%5
+		buyers := i % 7
 		for n := range buyers {
 			if n >= units {
 				b.reserve(t.Context(), sku)
@@ -86,7 +89,7 @@ func TestSalesReport(t *testing.T) {
 	lead := fmt.Sprintf("%d units sold, %d of %d SKUs sold out, %d requests rejected as out of stock.", sold, soldOut, len(want), rejected)
 	b.setViewMode("light", 1280, 900)
 	b.visit("/#/totals", fmt.Sprintf(`document.querySelector('.lead').textContent === %q`, lead))
-	eval[any](b, `new Promise((later) => setTimeout(later, 1000))`) // the history has seconds
+	eval[any](b, `new Promise((later) => setTimeout(later, 1000))`) // The sales history has a resolution of one second.
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=1", everyTenthSKUFile(skus, 4), nil)
 	for i := 0; i < skus; i += 10 {
 		b.callAPI("POST", fmt.Sprintf("%s/v1/skus/E-%03d/adjust", b.adminURL, i), `{"delta":-1,"reason":"broken"}`, nil)
@@ -98,11 +101,11 @@ func TestSalesReport(t *testing.T) {
 	rows := eval[[][]string](b, `[...document.querySelectorAll('.totals tbody tr')].map((r) => [r.querySelector('a').textContent, ...[...r.cells].slice(1).map((c) => c.textContent)])`)
 	for _, r := range rows {
 		if got := fmt.Sprint(r[1], " ", r[2] != "–", " ", strings.Join(r[3:], " ")); got != want[r[0]] {
-			t.Errorf("%s: %s, want %s", r[0], got, want[r[0]])
+			t.Errorf("the row of %s is %s, want %s", r[0], got, want[r[0]])
 		}
 	}
 	if len(rows) != len(want) || rows[0][3] != "5" {
-		t.Errorf("%d rows of %d, and on top %v", len(rows), len(want), rows[0])
+		t.Errorf("the table has %d rows, want %d; the first row is %v, want 5 rejected requests in it", len(rows), len(want), rows[0])
 	}
 	b.visit("/#/after/E-020", `document.querySelector('.lead').textContent.startsWith('Sold out at') && document.querySelector('.facts dd').textContent === '1'`)
 	b.visit("/#/", fmt.Sprintf(`document.querySelector('.together').textContent.includes(%q)`, lead))
@@ -126,11 +129,11 @@ func TestSalesReport(t *testing.T) {
 		show('a', 'b', 'c'); list.lastChild.focus(); show('c', 'a', 'b');
 		return document.activeElement === list.firstChild;
 	})`) {
-		t.Error("the focus is gone")
+		t.Error("a row lost the focus when it moved, want it to keep the focus")
 	}
 }
 
-// everyTenthSKUFile is a file with so many units of each tenth SKU.
+// everyTenthSKUFile returns a CSV stock file with the given quantity for every tenth SKU.
 func everyTenthSKUFile(skus, units int) string {
 	file := "sku,qty\n"
 	for i := 0; i < skus; i += 10 {

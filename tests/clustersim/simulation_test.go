@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/testseed"
 	"stockade/shard/shardrpc"
 	"stockade/tests/checker"
 )
@@ -21,35 +22,35 @@ import (
 const (
 	defaultShards = 3
 	clientCount   = 6
-	scarceStock   = 6  // of each SKU: they run short now and then from the beginning to the end
-	ampleStock    = 80 // sold in the course of a run
-	ampleEvery    = 4  // every fourth cluster has that much
+	scarceStock   = 6  // units per SKU; they run out repeatedly during a run
+	ampleStock    = 80 // units per SKU; they sell out gradually during a run
+	ampleEvery    = 4  // Every fourth seed uses ampleStock.
 
 	longTTL       = 24 * time.Hour
 	shortTTL      = 3 * time.Second
-	longTTLSKU    = "c" // the SKU that has no short holds
-	pairBundleSKU = "p" // consists of two units of a: who asks for two of these asks for one of that
-	keylessSKU    = "d" // the one that is sold without keys
+	longTTLSKU    = "c" // is never reserved with shortTTL
+	pairBundleSKU = "p" // a bundle of two units of "a", used to order exactly two
+	keylessSKU    = "d" // is reserved without idempotency keys
 
-	// maxVirtualTime bounds a run in virtual time: a cluster that hangs fails the test
-	// instead of spinning through years.
+	// maxVirtualTime bounds a run, so that a stuck cluster fails the test instead of simulating years.
 	maxVirtualTime = 2 * time.Hour
-	// heapLimit bounds it in memory, some twenty times of what is usual.
+	// heapLimit bounds the memory of a run. It is about twenty times the usual amount.
 	heapLimit = 4 << 30
 
-	// recoveryTimeout is how soon after the last fault has gone something succeeds again,
-	// and startTimeout how soon a node that was opened votes again.
+	// recoveryTimeout is how soon the cluster must make progress after the last fault has ended. startTimeout is
+	// how soon a restarted node must vote again.
 	recoveryTimeout = 10 * time.Second
 	startTimeout    = time.Minute
-	maxLogTimeLag   = time.Minute // by which log time may be late after a start of all hosts
+	maxLogTimeLag   = time.Minute // how far log time may lag after all hosts restart
 
-	maxRejectionStaleness = 50 * time.Millisecond // of what a refusal is founded on
-	linearizationTimeout  = 5 * time.Second       // for the order of the calls of one SKU
+	// maxRejectionStaleness is the maximum age of the stock levels on which a rejection is based.
+	maxRejectionStaleness = 50 * time.Millisecond
+	// linearizationTimeout limits the search for a valid order of the calls of one SKU.
+	linearizationTimeout = 5 * time.Second
 
-	seedsEnv  = "CLUSTERSIM_SEEDS"
-	seedEnv   = "CLUSTERSIM_SEED"
-	faultsEnv = "CLUSTERSIM_FAULTS" // of one run
-	logEnv    = "CLUSTERSIM_LOG"    // not empty: nodes log to the standard error
+	seedsEnv  = "CLUSTERSIM_SEEDS"  // the number of runs
+	faultsEnv = "CLUSTERSIM_FAULTS" // the number of faults in each run
+	logEnv    = "CLUSTERSIM_LOG"    // If it is set, nodes log to standard error.
 )
 
 const (
@@ -57,22 +58,26 @@ const (
 	defaultFaults = 20
 )
 
-// TestRandomFaults sells through clusters in virtual time while one to three faults at a
-// time happen to them.
+// TestRandomFaults runs clients against clusters in virtual time, while one to three random faults are active at a
+// time.
 func TestRandomFaults(t *testing.T) {
-	fallback := uint64(defaultFaults)
+	faultsByDefault := uint64(defaultFaults)
 	if testing.Short() {
-		fallback = 8
+		faultsByDefault = 8
 	}
-	seeds, faultsPerRun := uintFromEnv(t, seedsEnv, defaultSeeds), uintFromEnv(t, faultsEnv, fallback)
+	seeds, faultsPerRun := uintFromEnv(t, seedsEnv, defaultSeeds), uintFromEnv(t, faultsEnv, faultsByDefault)
 	first, runs := rand.Uint64(), seeds
-	if fixed := os.Getenv(seedEnv); fixed != "" {
-		first, runs = uintFromEnv(t, seedEnv, 0), 1
+	if seed, ok := testseed.FromEnv(t); ok {
+		first, runs = seed, 1
 	}
-	virtualTime, lateOutcomes, faultCounts, completedByKind := time.Duration(0), map[checker.Outcome]int{}, map[string]int{}, map[checker.Kind]int{}
+	var virtualTime time.Duration
+	lateOutcomes := map[checker.Outcome]int{}
+	faultCounts := map[string]int{}
+	completedByKind := map[checker.Kind]int{}
 	for seed := first; seed < first+runs; seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-			t.Logf("again: %s=%d %s=%d go test -count=1 -run '^TestCluster$' ./tests/clustersim", seedEnv, seed, faultsEnv, faultsPerRun)
+			t.Logf("to repeat: %s=%d %s=%d go test -count=1 -run '^TestRandomFaults$' ./tests/clustersim",
+				testseed.Env, seed, faultsEnv, faultsPerRun)
 			sim := simulate(t, seed, func(sim *simulation) { sim.faultCount = int(faultsPerRun) }, (*simulation).injectFaults)
 			virtualTime += sim.duration
 			for fault, runs := range sim.faultCounts {
@@ -89,41 +94,59 @@ func TestRandomFaults(t *testing.T) {
 			break
 		}
 	}
-	t.Logf("%d runs, %v of virtual time; in their last thirds %v", runs, virtualTime.Round(time.Second), lateOutcomes)
-	// A stock that is gone tests nothing. One run alone may have sold it.
+	t.Logf("%d runs, %v of virtual time; outcomes in the last third of each run: %v", runs, virtualTime.Round(time.Second), lateOutcomes)
+	// A run that sells out early tests little. That can happen in a single run, so the check needs several.
 	if runs > 1 && !t.Failed() && (lateOutcomes[checker.Held] == 0 || lateOutcomes[checker.Short] == 0 || lateOutcomes[checker.Canceled] == 0) {
-		t.Error("there was nothing to compete for until the end")
+		t.Error("the last third of the runs lacks reservations, rejections or cancellations, want clients to compete until the end")
 	}
 	if enough := 20 * uint64(len(allFaults)); !t.Failed() && runs*faultsPerRun >= enough {
 		for _, kind := range []checker.Kind{checker.Extend, checker.Change, checker.Ship, checker.Return, checker.Restock, checker.Adjust, checker.Count} {
 			if completedByKind[kind] == 0 {
-				t.Errorf("among %v there is none of this kind: %s", completedByKind, kind)
+				t.Errorf("the completed calls are %v, want at least one of the kind %s", completedByKind, kind)
 			}
 		}
 		for _, f := range allFaults {
 			if faultCounts[f.name] == 0 {
-				t.Errorf("of %d faults none was: %s", runs*faultsPerRun, f.name)
+				t.Errorf("%d faults were injected, want at least one of the kind %q", runs*faultsPerRun, f.name)
 			}
 		}
 	}
 }
 
-// simulate sells through a cluster while trouble is made, and judges what clients were
-// told. Prepare may change what the cluster is made of.
+// simulate runs clients against a cluster while it calls injectFaults, and then checks the responses that the
+// clients received. The function prepare can change the simulation before the cluster starts.
 func simulate(t *testing.T, seed uint64, prepare func(*simulation), injectFaults func(*simulation, *rand.Rand)) *simulation {
 	var sim *simulation
 	inVirtualTime(t, func(t *testing.T) {
-		sim = newRun(t, seed)
+		sim = newSimulation(t, seed)
 		prepare(sim)
 		sim.run(func(rng *rand.Rand) { injectFaults(sim, rng) })
 		sim.duration = time.Since(sim.startedAt)
 	})
 	if !t.Failed() {
-		sim.checkHistory(t) // out of virtual time: its patience is real
+		sim.checkHistory(t) // The checker's timeout needs real time.
 	}
 	return sim
 }
 
+// seedOr returns the seed that testseed.Env sets, or fallback if the variable is not set.
+func seedOr(t *testing.T, fallback uint64) uint64 {
+	t.Helper()
+	if seed, ok := testseed.FromEnv(t); ok {
+		return seed
+	}
+	return fallback
+}
+
+// chooseSeed returns the seed that testseed.Env sets, or a random seed. It logs the command that repeats the test.
+func chooseSeed(t *testing.T) uint64 {
+	t.Helper()
+	seed := seedOr(t, rand.Uint64())
+	t.Logf("to repeat: %s=%d go test -count=1 -run '^%s$' ./tests/clustersim", testseed.Env, seed, t.Name())
+	return seed
+}
+
+// uintFromEnv returns the number in an environment variable, or fallback if the variable is not set.
 func uintFromEnv(t *testing.T, env string, fallback uint64) uint64 {
 	text := os.Getenv(env)
 	if text == "" {
@@ -131,13 +154,13 @@ func uintFromEnv(t *testing.T, env string, fallback uint64) uint64 {
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		t.Fatalf("%s: %v", env, err)
+		t.Fatalf("%s must be a non-negative integer: %v", env, err)
 	}
 	return n
 }
 
-// simulation is one cluster with its clients and faults. Faults are made by one goroutine,
-// each client is another.
+// simulation is one cluster with its clients and faults. One goroutine injects the faults, and each client has its
+// own goroutine.
 type simulation struct {
 	*cluster
 	seed           uint64
@@ -146,28 +169,28 @@ type simulation struct {
 	initialStock   int // of each SKU
 	skus           []string
 	maxOrderPause  time.Duration
-	sendsBuyerIDs  bool         // clients say who they are
-	activeShards   atomic.Int32 // shards
+	sendsBuyerIDs  bool // whether reserve requests have a buyer_id
+	activeShards   atomic.Int32
 	deadline       time.Time
 	stopping       atomic.Bool
-	clientsRunning sync.WaitGroup // clients, until they have got their last answers
+	clientsRunning sync.WaitGroup // counts the clients until their last response
 
 	recorder       *checker.Recorder
-	completedCalls atomic.Int64 // calls that were answered
+	completedCalls atomic.Int64 // calls that received a final response
 	reservations   reservationLog
 	finalState     checker.Final
 	report         checker.Report
 
-	faultCounts     map[string]int // of the goroutine that makes faults
-	longestRecovery time.Duration  // the longest recovery
+	faultCounts     map[string]int // used only by the goroutine that injects faults
+	longestRecovery time.Duration
 	startedAt       time.Time
 	duration        time.Duration
-	timeline        []string // what happened, to be shown when the run fails
+	timeline        []string // the injected faults, which are logged if the run fails
 	stockLog        stockLog
 	stateHashes     stateHashLog
 }
 
-func newRun(t *testing.T, seed uint64) *simulation {
+func newSimulation(t *testing.T, seed uint64) *simulation {
 	stock, scarce := scarceStock, seed%ampleEvery != 0
 	if !scarce {
 		stock = ampleStock
@@ -175,26 +198,28 @@ func newRun(t *testing.T, seed uint64) *simulation {
 	sim := &simulation{
 		cluster: newCluster(t, seed, defaultHosts, defaultShards), seed: seed, scarce: scarce, initialStock: stock, skus: []string{"a", "b", longTTLSKU, keylessSKU},
 		maxOrderPause: 150 * time.Millisecond, startedAt: time.Now(), deadline: time.Now().Add(maxVirtualTime), faultCounts: map[string]int{},
-		recorder: checker.NewRecorder(), finalState: checker.Final{Status: map[string]checker.Outcome{}, Has: map[string]int{}, Taken: map[string]int{}, OnHand: map[string]int{}},
+		recorder:    checker.NewRecorder(),
+		finalState:  checker.Final{Status: map[string]checker.Outcome{}, Has: map[string]int{}, Taken: map[string]int{}, OnHand: map[string]int{}},
 		stateHashes: stateHashLog{seen: map[replicaPosition]observedHash{}},
 	}
 	sim.activeShards.Store(defaultShards)
 	return sim
 }
 
-// logf adds a line to the script.
+// logf adds a line to the timeline.
 func (sim *simulation) logf(format string, args ...any) {
 	sim.timeline = append(sim.timeline, fmt.Sprintf("%9.3f s  ", time.Since(sim.startedAt).Seconds())+fmt.Sprintf(format, args...))
 }
 
-// run sells while trouble is made, and looks at what is left.
+// run starts the cluster and the clients, and calls injectFaults. It then stops the clients, cuts the power of all
+// hosts, and reads the final state.
 func (sim *simulation) run(injectFaults func(rng *rand.Rand)) {
 	defer sim.close()
 	defer func() {
 		if sim.t.Failed() {
 			now := time.Since(sim.startedAt)
-			sim.t.Logf("what the leaders had:\n%s", sim.stockLog.between(now-4*time.Second, now))
-			sim.t.Logf("what happened:\n%s", strings.Join(sim.timeline, "\n"))
+			sim.t.Logf("stock on the leaders:\n%s", sim.stockLog.between(now-4*time.Second, now))
+			sim.t.Logf("timeline:\n%s", strings.Join(sim.timeline, "\n"))
 		}
 	}()
 	if err := sim.openAll(); err != nil {
@@ -216,8 +241,8 @@ func (sim *simulation) run(injectFaults func(rng *rand.Rand)) {
 	}
 }
 
-// createSKUs makes the SKUs, and tells that what they have sold is shipped: without that they can't be counted. Half of b is
-// still to come, which must make no difference.
+// createSKUs creates the SKUs, and reports a shipment for each, which inventory counts require. Half the stock of
+// "b" is a backorder limit, which must not change any outcome.
 func (sim *simulation) createSKUs() {
 	put := func(sku string, body map[string]any) {
 		sim.eventually("the SKU is created", startTimeout, func() error {
@@ -243,7 +268,7 @@ func (sim *simulation) createSKUs() {
 	}
 }
 
-// backorderLimit is how many units of a SKU are sold before they are there.
+// backorderLimit returns how many units of a SKU can be sold before they are in stock.
 func (sim *simulation) backorderLimit(sku string) int {
 	if sku == "b" {
 		return sim.initialStock / 2
@@ -251,18 +276,20 @@ func (sim *simulation) backorderLimit(sku string) int {
 	return 0
 }
 
-// injectFaults makes faults, one to three at a time.
+// injectFaults injects faultCount random faults, one to three at a time. After each group, it heals the faults and
+// waits for progress.
 func (sim *simulation) injectFaults(rng *rand.Rand) {
 	for i := 0; i < sim.faultCount && !sim.t.Failed(); {
 		var heals []func() error
 		for range 1 + rng.IntN(3) {
 			f := allFaults[rng.IntN(len(allFaults))]
 			if f.name == "a file is damaged" && len(heals) > 0 || f.name == clockJumpFault && sim.seed%2 == 0 {
-				continue // the one needs a cluster that is whole, of the other half of the runs are without
+				// File damage needs a healthy cluster, and only odd seeds get clock jumps.
+				continue
 			}
 			heal, err := f.inject(sim, rng)
 			if err != nil {
-				sim.t.Errorf("%s: %v", f.name, err)
+				sim.t.Errorf("injecting the fault %q failed: %v", f.name, err)
 				return
 			}
 			sim.faultCounts[f.name]++
@@ -274,7 +301,7 @@ func (sim *simulation) injectFaults(rng *rand.Rand) {
 			<-time.After(time.Duration(rng.Int64N(int64(time.Second))))
 		}
 		<-time.After(time.Duration(rng.Int64N(int64(4 * time.Second))))
-		sim.logf("mended")
+		sim.logf("the faults end")
 		healedAt, before := time.Now(), sim.progressCounters()
 		for _, heal := range heals {
 			if err := heal(); err != nil {
@@ -288,36 +315,36 @@ func (sim *simulation) injectFaults(rng *rand.Rand) {
 	}
 }
 
-// restartStoppedNodes does what a supervisor of processes does: it starts what has ended.
+// restartStoppedNodes acts like a process supervisor: it starts every member whose node has exited.
 func (sim *simulation) restartStoppedNodes() {
 	for _, h := range sim.hosts {
 		if n := h.runningNode(); n != nil {
 			if err := sim.takeFatalError(n); err != nil {
-				sim.logf("%s has ended itself: %v", h.name, err)
-				sim.faultCounts["nodes that ended themselves"]++
+				sim.logf("%s exited: %v", h.name, err)
+				sim.faultCounts["nodes that exited"]++
 				h.detachNode()
-				_ = n.Close(context.Background()) // the reason was told
+				_ = n.Close(context.Background()) // The fatal error was logged above.
 			}
 		}
 		h.reconnect()
 	}
 	if err := sim.openAll(); err != nil {
-		sim.t.Errorf("open: %v", err)
+		sim.t.Errorf("restarting the nodes failed: %v", err)
 	}
 }
 
-// waitForProgress waits until the cluster has achieved something more.
+// waitForProgress waits until all progress counters have grown.
 func (sim *simulation) waitForProgress() {
 	sim.waitForProgressSince(time.Now(), sim.progressCounters())
 }
 
-// waitForProgressSince waits until the cluster goes on after the faults were mended, and keeps the
-// longest such time. Clients never stop asking for something.
+// waitForProgressSince waits until all progress counters exceed before, and updates longestRecovery. The clients
+// send requests all the time, so a healthy cluster always makes progress.
 func (sim *simulation) waitForProgressSince(healedAt time.Time, before []uint64) {
-	sim.eventually("the cluster goes on", time.Until(healedAt.Add(recoveryTimeout)), func() error {
+	sim.eventually("the cluster makes progress", time.Until(healedAt.Add(recoveryTimeout)), func() error {
 		for i, n := range sim.progressCounters() {
 			if i < len(before) && n <= before[i] && !sim.t.Failed() {
-				return fmt.Errorf("%d is %d, as before", i, n)
+				return fmt.Errorf("progress counter %d is still %d", i, n)
 			}
 		}
 		return nil
@@ -325,8 +352,9 @@ func (sim *simulation) waitForProgressSince(healedAt time.Time, before []uint64)
 	sim.longestRecovery = max(sim.longestRecovery, time.Since(healedAt))
 }
 
-// progressCounters counts what must grow: how many commands each shard has applied, as far as a
-// living node knows. Where all may be sold, and refusals enter no log, it is the answers.
+// progressCounters returns the number of commands that each active shard has applied, as far as the running nodes
+// know. With ample stock, it returns the number of completed calls instead. Such a run can sell out, and rejections
+// are not written to the log.
 func (sim *simulation) progressCounters() []uint64 {
 	if !sim.scarce {
 		return []uint64{uint64(sim.completedCalls.Load())}
@@ -346,10 +374,11 @@ func (sim *simulation) progressCounters() []uint64 {
 	return all
 }
 
-// waitUntilHealthy waits until all replicas vote and every shard has a leader.
+// waitUntilHealthy restarts stopped nodes, and waits until no replica is rebuilding and every shard has a ready
+// leader.
 func (sim *simulation) waitUntilHealthy() {
 	sim.restartStoppedNodes()
-	sim.eventually("the cluster is whole", startTimeout, func() error {
+	sim.eventually("the cluster is healthy", startTimeout, func() error {
 		leaders := 0
 		for _, h := range sim.members() {
 			s, err := h.status()
@@ -372,7 +401,7 @@ func (sim *simulation) waitUntilHealthy() {
 	})
 }
 
-// status is what a node says of itself.
+// status returns the status that the host's node reports, or errConnectionRefused if no node is running.
 func (h *host) status() (shardrpc.Status, error) {
 	n := h.runningNode()
 	if n == nil {
@@ -381,7 +410,7 @@ func (h *host) status() (shardrpc.Status, error) {
 	return n.Local().Status(context.Background())
 }
 
-// eventually polls until f is nil. In virtual time the pauses cost nothing.
+// eventually polls check until it returns nil, and fails the test after timeout. Polling costs no real time.
 func (sim *simulation) eventually(condition string, timeout time.Duration, check func() error) {
 	sim.t.Helper()
 	deadline := time.Now().Add(timeout)
@@ -390,13 +419,13 @@ func (sim *simulation) eventually(condition string, timeout time.Duration, check
 	for err := check(); err != nil; err = check() {
 		if now := time.Now(); now.After(deadline) || now.After(sim.deadline) {
 			sim.stopping.Store(true)
-			sim.t.Fatalf("not within %v: %s: %v", timeout, condition, err)
+			sim.t.Fatalf("timed out after %v waiting until %s: %v", timeout, condition, err)
 		}
 		<-tick.C
 	}
 }
 
-// powerCycleAll takes the power from all hosts at once.
+// powerCycleAll cuts the power of all hosts at once, and waits until the cluster is healthy again.
 func (sim *simulation) powerCycleAll() {
 	for _, h := range sim.hosts {
 		if err := h.losePower(h.disk.Draw()); err != nil {
@@ -406,10 +435,10 @@ func (sim *simulation) powerCycleAll() {
 	sim.waitUntilHealthy()
 }
 
-// readFinalState reads what the cluster has in the end.
+// readFinalState reads all reservations and stock levels into finalState, and checks that the replicas agree.
 func (sim *simulation) readFinalState() {
 	sim.retryAbandonedRequests()
-	<-time.After(2 * mediumTTL) // all but long holds have ended
+	<-time.After(2 * mediumTTL) // Only reservations with longTTL stay open.
 	sim.finalState.At = sim.recorder.Since(time.Now())
 	for _, id := range sim.reservations.ids {
 		got := sim.readReservation(id)
@@ -419,19 +448,20 @@ func (sim *simulation) readFinalState() {
 	for _, sku := range sim.skus {
 		got := sim.readReconciliation(sku)
 		if !got.Balanced || got.InTransit != 0 {
-			sim.t.Errorf("%s: the cluster says %+v", sku, got)
+			sim.t.Errorf("the stock reconciliation of %s is %+v, want it balanced with no units in transit", sku, got)
 		}
 		shortfall := max(0, got.Short+got.Backordered-sim.backorderLimit(sku))
-		sim.finalState.Taken[sku], sim.finalState.OnHand[sku] = got.Reserved+got.Committed, got.Available+got.Reserved+got.Committed+got.SafetyStock-shortfall
+		sim.finalState.Taken[sku] = got.Reserved + got.Committed
+		sim.finalState.OnHand[sku] = got.Available + got.Reserved + got.Committed + got.SafetyStock - shortfall
 	}
 }
 
-// retryAbandonedRequests sends what was given up, or refused, once more. What was given up because it
-// was never done must not be a repetition. What was refused may be: an attempt that arrived
-// after the refusal was a new request.
+// retryAbandonedRequests sends each abandoned or rejected request once more. A request whose responses all said
+// "not applied" must not be replayed. A rejected request may be replayed, because a delayed attempt that arrived
+// after the rejection counts as a new request.
 func (sim *simulation) retryAbandonedRequests() {
 	for _, req := range sim.reservations.abandoned {
-		sim.eventually("key "+req.Key+" is asked for again", recoveryTimeout, func() error {
+		sim.eventually("key "+req.Key+" is retried", recoveryTimeout, func() error {
 			attempt := sim.recorder.Begin(req.Call)
 			resp, err := sim.hosts[0].call(false, http.MethodPost, req.path, req.Key, req.body)
 			got := checker.ParseAnswer(req.Kind, resp.status, resp.body)
@@ -442,7 +472,7 @@ func (sim *simulation) retryAbandonedRequests() {
 				return fmt.Errorf("%d %s %w", resp.status, resp.body, err)
 			}
 			if resp.replayed && !req.rejected {
-				sim.t.Errorf("the client of key %s was told that it has nothing, and it has %s; it heard:\n%s", req.Key, resp.body, strings.Join(req.attemptLog, "\n"))
+				sim.t.Errorf("key %s was reported as not applied, but its retry replays %s; earlier responses:\n%s", req.Key, resp.body, strings.Join(req.attemptLog, "\n"))
 			}
 			if got.ID != "" {
 				sim.reservations.addID(got.ID)
@@ -452,7 +482,7 @@ func (sim *simulation) retryAbandonedRequests() {
 	}
 }
 
-// readReservation is what a reservation is.
+// readReservation returns the current state of a reservation.
 func (sim *simulation) readReservation(id string) (got checker.Answer) {
 	sim.eventually("reservation "+id+" is read", recoveryTimeout, func() error {
 		resp, err := sim.hosts[0].call(false, http.MethodGet, "/v1/reservations/"+id, "", nil)
@@ -468,11 +498,12 @@ func (sim *simulation) readReservation(id string) (got checker.Answer) {
 	return got
 }
 
-// checkHistory holds what clients were told against what a correct stock could have told
-// them, and against what the cluster has in the end.
+// checkHistory checks that a correct inventory could have given the recorded responses, and that they match the
+// final state of the cluster.
 func (sim *simulation) checkHistory(t *testing.T) {
 	rules := checker.Rules{Stock: map[string]int{}, Slack: maxClockError, Late: maxLogTimeLag, Stale: maxRejectionStaleness, Patience: linearizationTimeout}
-	if sim.faultCounts[clockJumpFault] > 0 { // by days: log time that was ahead stays so until clocks agree again
+	// After a jump of many hours, log time stays ahead until the clocks agree again.
+	if sim.faultCounts[clockJumpFault] > 0 {
 		rules.Late = maxVirtualTime
 	}
 	for _, sku := range sim.skus {
@@ -482,15 +513,15 @@ func (sim *simulation) checkHistory(t *testing.T) {
 	sim.report = checker.Check(calls, rules, &sim.finalState)
 	t.Log(sim.report)
 	for _, v := range sim.report.Violations {
-		t.Errorf("%s", v)
+		t.Errorf("consistency violation: %s", v)
 	}
 	if len(sim.report.Violations) > 0 {
 		for _, v := range sim.report.Violations[:1] {
 			for _, c := range v.Calls {
-				t.Logf("what the leaders had:\n%s", sim.stockLog.between(c.Begin-3*time.Second, c.End+10*time.Second))
+				t.Logf("stock on the leaders:\n%s", sim.stockLog.between(c.Begin-3*time.Second, c.End+10*time.Second))
 			}
 		}
-		t.Logf("what happened:\n%s", strings.Join(sim.timeline, "\n"))
+		t.Logf("timeline:\n%s", strings.Join(sim.timeline, "\n"))
 	}
 }
 
@@ -503,7 +534,7 @@ func (sim *simulation) lastThirdOutcomes() map[checker.Outcome]int {
 	return counts
 }
 
-// reconciliation are what the audit says of a SKU.
+// reconciliation contains the totals from the stock reconciliation of a SKU.
 type reconciliation struct {
 	Available   int  `json:"available"`
 	SafetyStock int  `json:"safety_stock"`
@@ -516,7 +547,7 @@ type reconciliation struct {
 }
 
 func (sim *simulation) readReconciliation(sku string) (s reconciliation) {
-	sim.eventually("the audit is answered", recoveryTimeout, func() error {
+	sim.eventually("the stock reconciliation is read", recoveryTimeout, func() error {
 		resp, err := sim.hosts[0].call(true, http.MethodGet, "/v1/skus/"+sku+"/audit", "", nil)
 		if err == nil && resp.status != http.StatusOK {
 			err = fmt.Errorf("%d %s", resp.status, resp.body)

@@ -15,8 +15,8 @@ import (
 	"stockade/router/client"
 )
 
-// TestStockAlertEvents: buyers buy at all shards, and the leader of the one that looks after the SKU is killed after the first
-// event. Each event comes once.
+// TestStockAlertEvents sells a SKU on all shards, and expects the events for low stock, sold out and back in stock,
+// each exactly once. The leader of the anchor shard is killed after the first event.
 func TestStockAlertEvents(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
@@ -66,7 +66,7 @@ func TestStockAlertEvents(t *testing.T) {
 				continue
 			}
 			if got = fmt.Sprint(e.Type, " ", e.Data.Left); got != step.want {
-				t.Fatalf("step %d: told %q, want %q", i, got, step.want)
+				t.Fatalf("step %d: received the event %q, want %q", i, got, step.want)
 			}
 		}
 		if i == 0 {

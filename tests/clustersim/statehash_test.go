@@ -9,9 +9,9 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// stateHashLog has the rolling hashes seen on replicas, by number of commands. If a
-// replica had a different hash after as many commands, replicas have diverged,
-// which no restart, rebuild or change of leader may cause.
+// stateHashLog records the first state hash that was seen for each shard and number of applied commands. A
+// different hash at the same position means that replicas have diverged. No restart, rebuild or failover may cause
+// that.
 type stateHashLog struct {
 	mu   sync.Mutex
 	seen map[replicaPosition]observedHash
@@ -28,7 +28,8 @@ type observedHash struct {
 	at   time.Duration
 }
 
-// compare compares the replicas of a host with all earlier states.
+// compare records the state hashes of a host's replicas. It returns an error if one differs from an earlier hash at
+// the same position.
 func (s *stateHashLog) compare(host string, status *shardrpc.Status, at time.Duration) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -48,11 +49,11 @@ func (s *stateHashLog) compare(host string, status *shardrpc.Status, at time.Dur
 	return nil
 }
 
-// checkReplicasAgree waits until all replicas have applied the same number of commands, and
-// compares them.
+// checkReplicasAgree waits until all replicas of each shard have applied the same number of commands, and compares
+// their state hashes.
 func (sim *simulation) checkReplicasAgree() {
 	var all []shardrpc.Status
-	sim.eventually("all replicas have applied as much", startTimeout, func() error {
+	sim.eventually("all replicas have applied the same commands", startTimeout, func() error {
 		all = all[:0]
 		commands := map[allocator.ShardID]uint64{}
 		for _, h := range sim.members() {
@@ -62,7 +63,7 @@ func (sim *simulation) checkReplicasAgree() {
 			}
 			for _, s := range status.Shards {
 				if n, ok := commands[s.Shard]; ok && n != s.Commands {
-					return fmt.Errorf("shard %d: %d commands on %s, %d before it", s.Shard, s.Commands, h.name, n)
+					return fmt.Errorf("shard %d has applied %d commands on %s, but %d on another host", s.Shard, s.Commands, h.name, n)
 				}
 				commands[s.Shard] = s.Commands
 			}

@@ -16,26 +16,26 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// waitForText waits until a text is on the page.
+// waitForText waits until the page shows a text.
 func (b *browser) waitForText(text string) {
 	b.t.Helper()
 	b.waitFor(fmt.Sprintf(`document.body.innerText.includes(%q)`, text))
 }
 
-// fill sets a control as if it were typed.
+// fill sets the value of a control, and dispatches the events that typing would.
 func (b *browser) fill(selector, value string) {
 	b.t.Helper()
 	b.waitFor(fmt.Sprintf(`document.querySelector(%q)`, selector))
 	eval[any](b, fmt.Sprintf(`{ const e = document.querySelector(%q); e.value = %q; for (const what of ['input', 'change']) e.dispatchEvent(new Event(what, {bubbles: true})) } 0`, selector, value))
 }
 
-// waitForSKUCount waits until a selection has so many SKUs.
+// waitForSKUCount waits until the given number of SKUs match a query of GET /v1/skus.
 func (b *browser) waitForSKUCount(query string, want int) {
 	b.t.Helper()
 	b.waitFor(fmt.Sprintf(`(window.asking ??= fetch('v1/skus?limit=1&with=total&%s').then((a) => a.json()).then((p) => { window.found = ['%[1]s', p.total]; window.asking = null }), String(window.found) === '%[1]s,%d')`, query, want))
 }
 
-// selectAllSKUs chooses all pages of the list.
+// selectAllSKUs selects the SKUs on all pages of the list. The argument is their number, as the page formats it.
 func (b *browser) selectAllSKUs(n string) {
 	b.t.Helper()
 	b.waitForText("Showing 100 of " + n + " SKUs")
@@ -43,7 +43,8 @@ func (b *browser) selectAllSKUs(n string) {
 	b.clickButton("Select all " + n)
 }
 
-// TestBulkChangesBeforeSale: a merchandiser gives 300 SKUs a limit and an opening, checks that none was forgotten, and takes a mistake back in the diary.
+// TestBulkChangesBeforeSale sets a per-buyer limit and a sale start for 300 SKUs, checks that no SKU was missed,
+// and undoes one change from the audit log.
 func TestBulkChangesBeforeSale(t *testing.T) {
 	b := openBrowser(t, startDevCluster(t))
 	file := "sku,name,qty\n"
@@ -79,7 +80,7 @@ func TestBulkChangesBeforeSale(t *testing.T) {
 	b.waitForSKUCount("filter=not_limited,opens", 300)
 }
 
-// TestLargeCatalogue has 20,000 SKUs on a slow phone.
+// TestLargeCatalogue works with 20,000 SKUs on an emulated slow phone.
 func TestLargeCatalogue(t *testing.T) {
 	b := openBrowser(t, startDevCluster(t))
 	var file strings.Builder
@@ -92,12 +93,12 @@ func TestLargeCatalogue(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.visit("/#/skus", consolePages[2].ready)
-	t.Logf("the first rows are there after %.0f ms", eval[float64](b, `performance.now()`))
+	t.Logf("the first rows appeared after %.0f ms", eval[float64](b, `performance.now()`))
 	for search, want := range map[string]string{"170007": "4 SKUs.", "art-1700": "of 400 SKUs", "-XL": "of 5,000 SKUs"} {
 		b.fill("[name=search]", search)
 		b.waitForText(want)
 	}
-	for _, search := range []string{"170001-m", "174999-m"} { // what is chosen stays so
+	for _, search := range []string{"170001-m", "174999-m"} { // The selection survives a new search.
 		b.fill("[name=search]", search)
 		b.waitFor(`document.querySelector('.names tbody').textContent.toLowerCase().startsWith('art-` + search + `')`)
 		eval[any](b, `document.querySelector('.names tbody input').click()`)
@@ -109,7 +110,7 @@ func TestLargeCatalogue(t *testing.T) {
 	b.clickButton("Undo")
 	b.waitForSKUCount("filter=paused", 0)
 
-	// The page is closed in the middle of a change for all.
+	// Leave the page while a bulk change of all SKUs is running.
 	b.visit("/#/skus", consolePages[2].ready)
 	b.fill("[name=search]", "art")
 	b.selectAllSKUs("20,000")
@@ -125,12 +126,12 @@ func TestLargeCatalogue(t *testing.T) {
 	b.do(chromedp.Click(chromedp.CSS(`dialog[open] .main`)))
 	b.waitForText("All sales are stopped (since")
 	if status := b.reserve(t.Context(), "ART-174999-XL"); status != http.StatusConflict {
-		t.Errorf("the last SKU is answered with %d", status)
+		t.Errorf("while sales are stopped, a reserve request returned %d, want 409", status)
 	}
 	for _, path := range []string{"/#/wall/demo", "/#/cluster"} {
 		b.visit(path, `document.body.innerText.includes('All sales are stopped (since')`)
 		if eval[bool](b, `document.body.innerText.includes('read-only link')`) {
-			t.Error("without tokens no link only reads")
+			t.Error("the page offers a read-only link, want none on a cluster without tokens")
 		}
 	}
 	b.checkAccessibility("stopped")
@@ -139,13 +140,14 @@ func TestLargeCatalogue(t *testing.T) {
 	b.clickButton("Resume all sales")
 	b.waitForText("Sales resumed")
 	if status := b.reserve(t.Context(), "ART-174999-XL"); status != http.StatusCreated {
-		t.Errorf("after resuming: %d", status)
+		t.Errorf("after sales resumed, a reserve request returned %d, want 201", status)
 	}
 }
 
-// reserve gives the status of a reservation; 0: there is no answer.
+// reserve requests one unit of a SKU, and returns the status code. It returns 0 if there is no response.
 func (d devCluster) reserve(ctx context.Context, sku string) int {
-	r, _ := http.NewRequestWithContext(ctx, "POST", d.dataURL+"/v1/reservations", strings.NewReader(`{"sku":"`+sku+`","quantity":1}`)) // it is valid
+	// The method and URL are valid.
+	r, _ := http.NewRequestWithContext(ctx, "POST", d.dataURL+"/v1/reservations", strings.NewReader(`{"sku":"`+sku+`","quantity":1}`))
 	r.Header.Set("Content-Type", "application/json")
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
@@ -155,7 +157,8 @@ func (d devCluster) reserve(ctx context.Context, sku string) int {
 	return resp.StatusCode
 }
 
-// TestSalePageKeepsItsSKU: another SKU sells most while somebody reads, and Pause stops the one that was read.
+// TestSalePageKeepsItsSKU checks that the sale page keeps its SKU while the user is active, although another SKU
+// becomes the busiest. The Pause button must pause the SKU that is shown.
 func TestSalePageKeepsItsSKU(t *testing.T) {
 	b := openBrowser(t, startDevCluster(t))
 	b.callAPI("POST", b.adminURL+"/v1/skus/import", "sku,qty\nhis,99999\nhers,99999\n", nil)
@@ -181,7 +184,7 @@ func TestSalePageKeepsItsSKU(t *testing.T) {
 	b.waitForSKUCount("filter=paused", 1)
 }
 
-// screenshotViewport is a picture of what is on the screen.
+// screenshotViewport saves a screenshot of the visible part of the page, if CONSOLE_PICTURES is set.
 func (b *browser) screenshotViewport(name string) {
 	if dir := os.Getenv("CONSOLE_PICTURES"); dir != "" {
 		b.saveScreenshot(filepath.Join(dir, name+".png"), chromedp.CaptureScreenshot())

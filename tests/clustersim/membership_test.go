@@ -13,14 +13,17 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// TestMembershipChanges sells while a cluster grows from three nodes to five and shrinks to three others,
-// with something going wrong in the middle of each change. Then a node loses its disk and is replaced,
-// once for each step that this takes, and after that step the leader who made it is killed. In the end
-// all nodes are restarted, each after it was drained. Leaders are evenly spread after each change.
+// TestMembershipChanges changes the members of a cluster under load:
+//   - The cluster grows from three nodes to five, and two of the original nodes are removed. A fault is injected
+//     during each change.
+//   - A node loses its disk and is replaced, once for each step of a replacement. The leader is killed after that
+//     step.
+//   - All nodes are drained and restarted in turn.
+//
+// After each change, the leaders must be spread evenly.
 func TestMembershipChanges(t *testing.T) {
 	skipIfShort(t)
-	seed := uintFromEnv(t, seedEnv, rand.Uint64())
-	t.Logf("again: %s=%d go test -count=1 -run '^TestNodesComeAndGo$' ./tests/clustersim", seedEnv, seed)
+	seed := chooseSeed(t)
 	simulate(t, seed, func(sim *simulation) {
 		for i := range 2 {
 			h := newHost(sim.cluster, defaultHosts+i)
@@ -38,15 +41,15 @@ func TestMembershipChanges(t *testing.T) {
 			h.setNonMember(true)
 			sim.changeWithFault(rng, func() { sim.changeMember(clusterconfig.Remove, h) })
 		}
-		for steps := 1; steps <= 3; steps++ { // it learns, it votes, the old one is out
+		for steps := 1; steps <= 3; steps++ { // The steps are: add a learner, promote it, remove the old replica.
 			sim.replaceNodeAndKillLeader(steps)
 		}
 		sim.rollingRestart()
 	})
 }
 
-// replaceNodeAndKillLeader takes the disk of a node and has it replaced. The leader of shard 0 is killed when it has
-// changed its group a number of times.
+// replaceNodeAndKillLeader wipes the disk of a node and replaces the node. It kills the leader of shard 0 after the
+// given number of changes to that shard's Raft configuration.
 func (sim *simulation) replaceNodeAndKillLeader(changes int) {
 	leader := sim.waitForLeader(0)
 	members := sim.members()
@@ -60,7 +63,7 @@ func (sim *simulation) replaceNodeAndKillLeader(changes int) {
 	sim.restartStoppedNodes()
 	type group struct{ servers, voters int }
 	seen := group{defaultHosts, defaultHosts}
-	sim.eventually("the group of shard 0 changes", startTimeout, func() error {
+	sim.eventually("the Raft configuration of shard 0 changes", startTimeout, func() error {
 		leader = sim.waitForLeader(0)
 		s, err := leader.status()
 		if err != nil {
@@ -71,7 +74,7 @@ func (sim *simulation) replaceNodeAndKillLeader(changes int) {
 			changes--
 		}
 		if changes > 0 {
-			return fmt.Errorf("it has %+v", seen)
+			return fmt.Errorf("the configuration is still %+v", seen)
 		}
 		return nil
 	})
@@ -84,14 +87,14 @@ func (sim *simulation) replaceNodeAndKillLeader(changes int) {
 	sim.waitForProgress()
 }
 
-// rollingRestart stops and starts all nodes, one after the other.
+// rollingRestart drains, restarts and undrains each node in turn.
 func (sim *simulation) rollingRestart() {
 	for _, h := range sim.members() {
 		sim.logf("%s is drained and restarted", h.name)
 		sim.changeMember(clusterconfig.Drain, h)
 		sim.eventually(h.name+" leads nothing", startTimeout, func() error {
 			if led := sim.leaderCounts()[h.name]; led > 0 {
-				return fmt.Errorf("it leads %d shards", led)
+				return fmt.Errorf("the node still leads %d shards", led)
 			}
 			return nil
 		})
@@ -102,7 +105,7 @@ func (sim *simulation) rollingRestart() {
 	}
 }
 
-// leaderCounts counts the shards that each node leads.
+// leaderCounts returns the number of shards that each node leads.
 func (sim *simulation) leaderCounts() map[string]int {
 	led := make(map[string]int)
 	for shard := range defaultShards {
@@ -111,17 +114,18 @@ func (sim *simulation) leaderCounts() map[string]int {
 	return led
 }
 
-// changeMember changes what the cluster wants of a host.
+// changeMember commits a change of the cluster configuration that concerns one host.
 func (sim *simulation) changeMember(op clusterconfig.Op, target *host) {
 	sim.commitConfigChange(clusterconfig.Change{Op: op, Node: shardrpc.NodeID(target.name)})
 }
 
-// commitConfigChange has the cluster changed through any node but the one that it is about, whatever goes wrong meanwhile.
+// commitConfigChange retries a change of the cluster configuration until it succeeds. It never sends the change
+// through the node that the change concerns.
 func (sim *simulation) commitConfigChange(change clusterconfig.Change) {
-	sim.eventually(fmt.Sprintf("%s %s is decided", change.Op, change.Node), 5*time.Minute, func() error {
+	sim.eventually(fmt.Sprintf("%s %s is committed", change.Op, change.Node), 5*time.Minute, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
-		err := errors.New("no node runs")
+		err := errors.New("no node is running")
 		for _, h := range sim.members() {
 			if n := h.runningNode(); n != nil && h.name != string(change.Node) {
 				if _, err = n.Change(ctx, change); err == nil {
@@ -133,8 +137,8 @@ func (sim *simulation) commitConfigChange(change clusterconfig.Change) {
 	})
 }
 
-// changeWithFault makes a change of the cluster, has something go wrong meanwhile, and waits until all is where
-// it shall be.
+// changeWithFault calls change, injects a random fault while the change is in progress, and waits until all
+// replicas are in place.
 func (sim *simulation) changeWithFault(rng *rand.Rand, change func()) {
 	change()
 	<-time.After(time.Duration(rng.Int64N(int64(4 * time.Second))))
@@ -147,7 +151,7 @@ func (sim *simulation) changeWithFault(rng *rand.Rand, change func()) {
 			sim.t.Error(err)
 		}
 	case 1:
-		sim.logf("%s, which leads, is cut off", leader.name)
+		sim.logf("%s, which leads, is partitioned", leader.name)
 		sim.net.Isolate(leader.name, true)
 		heal = func() error { sim.net.Isolate(leader.name, false); return nil }
 	case 2:
@@ -165,15 +169,15 @@ func (sim *simulation) changeWithFault(rng *rand.Rand, change func()) {
 	sim.waitForProgress()
 }
 
-// waitForPlacement waits until each shard has its voters where the cluster wants them, nothing is left of who was
-// removed, and no node leads two shards more than another.
+// waitForPlacement waits until each shard has the voters that the cluster configuration assigns to it, all removed
+// members are gone, and each node leads its share of the shards.
 func (sim *simulation) waitForPlacement() {
-	sim.eventually("all replicas are where they shall be", 2*time.Minute, func() error {
+	sim.eventually("all replicas are in place", 2*time.Minute, func() error {
 		members := sim.members()
 		for _, h := range members {
 			n := h.runningNode()
 			if n == nil {
-				return fmt.Errorf("%s does not run", h.name)
+				return fmt.Errorf("%s is not running", h.name)
 			}
 			c := n.Cluster()
 			if len(c.Members) != len(members) {
@@ -191,14 +195,14 @@ func (sim *simulation) waitForPlacement() {
 				}
 				slices.Sort(have)
 				if !slices.Equal(want, have) || !slices.Contains(want, h.name) || s.Rebuilding {
-					return fmt.Errorf("shard %d has %v on %s, and shall have %v", s.Shard, have, h.name, want)
+					return fmt.Errorf("shard %d has the voters %v on %s, want %v", s.Shard, have, h.name, want)
 				}
 			}
 		}
 		led := sim.leaderCounts()
 		for _, h := range members {
 			if led[h.name] < defaultShards/len(members) {
-				return fmt.Errorf("nodes lead %v", led)
+				return fmt.Errorf("the leader counts are %v, want an even spread", led)
 			}
 		}
 		return nil

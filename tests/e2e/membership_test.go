@@ -17,12 +17,13 @@ import (
 	"stockade/router/api"
 )
 
-// membersLiveEnv is how many reservations are live while nodes come and go.
+// membersLiveEnv sets the number of open reservations during the membership changes.
 const membersLiveEnv = "MEMBERS_LIVE"
 
-// TestMembersUnderLoad sells at a steady pace while one shard becomes six, while three nodes become five and three again,
-// while one loses its disk and is replaced, and while all are restarted. Each request gets its unit. It shows how
-// long each change takes and what clients notice; these times mean something on an idle machine only.
+// TestMembersUnderLoad applies a steady load while the cluster activates all six shards, grows to five nodes,
+// shrinks to three, replaces a node that lost its disk, and restarts all nodes. Every request must succeed. The
+// test reports the duration of each change and its effect on clients. These times are meaningful only on an idle
+// machine.
 func TestMembersUnderLoad(t *testing.T) {
 	live := int(numberFromEnvOrSkip(t, membersLiveEnv, "members"))
 	dir, network := t.TempDir(), clitest.LoopbackPrefix()
@@ -64,7 +65,7 @@ func TestMembersUnderLoad(t *testing.T) {
 		if err := os.RemoveAll(lost.dataDir()); err != nil {
 			t.Fatal(err)
 		}
-		await.Eventually(t, "the node is missed", clitest.Timeout, func() error {
+		await.Eventually(t, "the cluster accepts the replacement", clitest.Timeout, func() error {
 			if r := runCommand(t, "cluster", "replace", lost.id); r.Code != clitest.ExitOK {
 				return fmt.Errorf("%s", r.Stderr)
 			}
@@ -85,24 +86,24 @@ func TestMembersUnderLoad(t *testing.T) {
 	})
 	sold := m.stop()
 	if got := reconcileStock(t, all[0].addresses, "failover"); int(got.Reserved) != len(sold)+live {
-		t.Errorf("%d reservations; %+v", len(sold)+live, got)
+		t.Errorf("clients created %d reservations, want as many reserved units in %+v", len(sold)+live, got)
 	}
 	t.Log(m.formatTable(sold))
 }
 
-// reserveThousands makes thousands of reservations.
-func reserveThousands(t *testing.T, at *process, testCase api.ReserveRequest, thousands int) {
+// reserveThousands sends the given number of batches with 1,000 reservations each.
+func reserveThousands(t *testing.T, at *process, single api.ReserveRequest, thousands int) {
 	t.Helper()
 	for range thousands {
-		apitest.MustCall(t, http.StatusOK, http.MethodPost, at.HTTP, "/v1/reservations/batch", "", batchOfThousand(testCase))
+		apitest.MustCall(t, http.StatusOK, http.MethodPost, at.HTTP, "/v1/reservations/batch", "", batchOfThousand(single))
 	}
 }
 
-func batchOfThousand(testCase api.ReserveRequest) api.ReserveBatchRequest {
-	return api.ReserveBatchRequest{Reservations: slices.Repeat([]api.ReserveBatchItem{{ReserveRequest: testCase}}, 1000)}
+func batchOfThousand(single api.ReserveRequest) api.ReserveBatchRequest {
+	return api.ReserveBatchRequest{Reservations: slices.Repeat([]api.ReserveBatchItem{{ReserveRequest: single}}, 1000)}
 }
 
-// membershipLoad is a load with the changes of the cluster during it.
+// membershipLoad is a steady load that is divided into phases, one for each change of the cluster.
 type membershipLoad struct {
 	*openLoop
 	t      *testing.T
@@ -115,7 +116,7 @@ type loadPhase struct {
 	failuresByStatus map[int]int
 }
 
-// runPhase makes a change, and waits until all replicas and leaders are where they shall be.
+// runPhase calls change, waits until all replicas and leaders are in place, and records the phase.
 func (m *membershipLoad) runPhase(name string, change func()) {
 	p := loadPhase{name: name, from: time.Since(m.began), failuresByStatus: make(map[int]int)}
 	before := m.failureCounts()
@@ -126,7 +127,7 @@ func (m *membershipLoad) runPhase(name string, change func()) {
 		var now api.Cluster
 		apitest.MustCall(m.t, http.StatusOK, http.MethodGet, m.nodes[0].Ops, "/v1/cluster", "", nil).Decode(m.t, &now)
 		if len(left.Operations) > 0 || now.FailureTolerance < 1 {
-			return fmt.Errorf("%+v; it tolerates %d failures", left.Operations, now.FailureTolerance)
+			return fmt.Errorf("the pending operations are %+v, and the cluster tolerates %d failures", left.Operations, now.FailureTolerance)
 		}
 		return nil
 	})
@@ -139,14 +140,14 @@ func (m *membershipLoad) runPhase(name string, change func()) {
 	m.phases = append(m.phases, p)
 }
 
-// failureCounts counts the answers so far that were no success.
+// failureCounts returns the number of failed attempts so far, by status.
 func (m *membershipLoad) failureCounts() map[int]int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return maps.Clone(m.failuresByStatus)
 }
 
-// runNodeCommand runs a command that changes a node, and waits until that is done.
+// runNodeCommand runs a "stockade cluster" command for a node, and waits until the change is complete.
 func (m *membershipLoad) runNodeCommand(command, node string) {
 	await.Eventually(m.t, command+" "+node, clitest.Timeout, func() error {
 		if r := runCommand(m.t, "cluster", command, node, "--wait", "--ops-url", "http://"+m.otherRunningNode(node).Ops); r.Code != clitest.ExitOK {
@@ -156,7 +157,7 @@ func (m *membershipLoad) runNodeCommand(command, node string) {
 	})
 }
 
-// otherRunningNode is a node that runs and is not the named one.
+// otherRunningNode returns a running node other than the named one.
 func (m *membershipLoad) otherRunningNode(node string) *process {
 	return m.nodes[slices.IndexFunc(m.nodes, func(p *process) bool { return p.id != node && p.isRunning() })]
 }
@@ -164,7 +165,7 @@ func (m *membershipLoad) otherRunningNode(node string) *process {
 func (m *membershipLoad) formatTable(sold []purchase) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%.0f requests/s\n", 1/openLoopInterval.Seconds())
-	fmt.Fprintf(&b, "%-24s %8s %14s %10s %10s  %s\n", "", "took, s", "worst second", "p99, s", "most, s", "tried again, by status")
+	fmt.Fprintf(&b, "%-24s %8s %14s %10s %10s  %s\n", "", "took, s", "worst second", "p99, s", "max, s", "retries by status")
 	for _, p := range m.phases {
 		took := latencies(startedBetween(sold, p.from, p.to))
 		slices.Sort(took)

@@ -8,9 +8,9 @@ import (
 	"stockade/router/api"
 )
 
-// The goods of a shop are also the places of one product.
+// In these operations, the SKUs of a shop act as the locations or variants of one product.
 
-// limitGroupOf are the SKUs that count for the limit of some goods.
+// limitGroupOf returns the SKUs that count toward the per-buyer limit of a SKU, including that SKU.
 func (b *shopModel) limitGroupOf(g *modelSKU) (skus []string) {
 	for _, other := range b.skus {
 		if other == g || other.inLimitGroup && g.inLimitGroup {
@@ -20,7 +20,8 @@ func (b *shopModel) limitGroupOf(g *modelSKU) (skus []string) {
 	return skus
 }
 
-// createAnyOfOrder begins an order that takes units from several places, or fewer than it wants, or both.
+// createAnyOfOrder creates an order with an any_of line that allows a split across locations, a partial quantity,
+// or both.
 func (s *modelShop) createAnyOfOrder() {
 	var places []string
 	for _, i := range s.rand.Perm(len(s.skus)) {
@@ -31,14 +32,15 @@ func (s *modelShop) createAnyOfOrder() {
 		l.AtLeast = 1 + s.rand.Int64N(l.Quantity)
 	}
 	o := &modelOrder{key: s.newKey("order"), cart: []api.Line{l}, ttlSeconds: shortTTLSeconds, endedDay: s.day}
-	if s.activeShards == 1 { // else which limit it meets depends on what its shard knows of the others
+	// With several shards, the limit that applies depends on the shard's view of the others.
+	if s.activeShards == 1 {
 		o.originalBuyer = s.randomCustomer()
 	}
 	s.orders = append(s.orders, o)
 	s.sendReserve(o)
 }
 
-// bestAllocation is what such a line should get; nil: there is too little.
+// bestAllocation returns the lines that an any_of line should get. It returns nil if the stock is insufficient.
 func (b *shopModel) bestAllocation(l api.Line) (lines []api.Line) {
 	rest, largest := l.Quantity, api.Line{}
 	for _, sku := range *l.AnyOf {
@@ -66,7 +68,8 @@ func (b *shopModel) bestAllocation(l api.Line) (lines []api.Line) {
 	return lines
 }
 
-// checkAnyOfResponse compares the answer to such an order with the books. Where several shards sell it may go by what there was 50 ms ago.
+// checkAnyOfResponse checks the response to an any_of order against the model. With several active shards, the
+// choice of locations may be based on stock levels that are 50 ms old.
 func (s *modelShop) checkAnyOfResponse(o *modelOrder, got shopResponse) {
 	asked := o.cart[0]
 	lines, code := s.bestAllocation(asked), "insufficient-stock"
@@ -84,15 +87,17 @@ func (s *modelShop) checkAnyOfResponse(o *modelOrder, got shopResponse) {
 	o.id = got.ID
 	o.reserve(lines)
 	if n := o.totalUnits(); !slices.Equal(got.Lines, lines) || n > asked.Quantity || n < cmp.Or(asked.AtLeast, asked.Quantity) || !asked.Split && len(lines) > 1 {
-		s.fail("it holds %v, and by the books %v", got.Lines, lines)
+		s.fail("the reservation has the lines %v, but the model expects %v", got.Lines, lines)
 	}
 }
 
-// exchange has an order take other units, or more, or fewer. Limits of who has logged in are known only where one shard sells.
+// exchange replaces, adds or removes units of a confirmed order. With several active shards, it skips orders whose
+// buyer has changed, because their limits cannot be checked.
 func (s *modelShop) exchange() {
 	allowShipped := s.rand.IntN(8) == 0
 	o := s.randomOrder(func(o *modelOrder) bool {
-		return o.isConfirmed() && (s.activeShards == 1 || o.buyer == o.originalBuyer) && (allowShipped || len(o.linesBy(func(l *orderLine) int64 { return l.units - l.withBuyer })) > 0)
+		return o.isConfirmed() && (s.activeShards == 1 || o.buyer == o.originalBuyer) &&
+			(allowShipped || len(o.linesBy(func(l *orderLine) int64 { return l.units - l.withBuyer })) > 0)
 	})
 	if o == nil {
 		return
@@ -107,10 +112,15 @@ func (s *modelShop) exchange() {
 			body[name] = lines
 		}
 	}
-	s.enqueue(&shopOperation{buildRequest: o.requestBuilder("exchange", s.newKey("exchange"), 0, body), order: o, storesRejection: true, apply: func() string { return s.applyExchange(o, more, less, s.day) }})
+	s.enqueue(&shopOperation{
+		buildRequest:    o.requestBuilder("exchange", s.newKey("exchange"), 0, body),
+		order:           o,
+		storesRejection: true,
+		apply:           func() string { return s.applyExchange(o, more, less, s.day) },
+	})
 }
 
-// applyExchange writes an exchange down.
+// applyExchange records an exchange. It returns the error code if the exchange must be rejected.
 func (b *shopModel) applyExchange(o *modelOrder, more, less []api.Line, day int) string {
 	unshipped := o.linesBy(func(l *orderLine) int64 { return l.units - l.withBuyer })
 	if len(unshipped) == 0 {
@@ -128,13 +138,16 @@ func (b *shopModel) applyExchange(o *modelOrder, more, less []api.Line, day int)
 	}
 	for _, l := range more {
 		line := cmp.Or(o.lines[l.SKU], &orderLine{})
-		line.units, line.soldDay, line.shippedByTime, o.lines[l.SKU] = line.units+l.Quantity, day, false, line
+		line.units += l.Quantity
+		line.soldDay = day
+		line.shippedByTime = false
+		o.lines[l.SKU] = line
 	}
 	o.exchanged = true
 	return ""
 }
 
-// matchesConfirmation reports whether a payment for some lines can be the one by which an order was sold.
+// matchesConfirmation reports whether a confirmation of these lines can be a retry of the order's confirmation.
 func (o *modelOrder) matchesConfirmation(lines []api.Line) bool {
 	if !o.exchanged {
 		return slices.Equal(lines, o.confirmedLines)

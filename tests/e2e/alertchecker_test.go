@@ -14,25 +14,25 @@ import (
 	"stockade/internal/testutil/apitest"
 )
 
-// Kinds of troubles, by what people should be told.
+// These constants are the kinds of faults, grouped by the alerts that they should trigger.
 const (
 	faultBriefRestart = "restarts"
-	faultDown         = "away"
-	faultPartitioned  = "cut off"
+	faultDown         = "down"
+	faultPartitioned  = "partitioned"
 	faultLinkCut      = "one link is cut"
-	faultLowDisk      = "little room on the disk"
-	faultFullDisk     = "no room on the disk"
-	faultLowMemory    = "little memory"
+	faultLowDisk      = "low disk space"
+	faultFullDisk     = "disk full"
+	faultLowMemory    = "low memory"
 )
 
-// faultPeriod is what some processes had for a time.
+// faultPeriod is a period during which some processes had a fault.
 type faultPeriod struct {
 	kind      string
 	processes []*process
 	from, to  time.Time
 }
 
-// alertExpectation reports whether people should be told.
+// alertExpectation says whether an alert should be firing at some time.
 type alertExpectation int
 
 const (
@@ -41,6 +41,7 @@ const (
 	mustFire
 )
 
+// expectIf returns the expectation if the condition is true, and mustNotFire otherwise.
 func expectIf(condition bool, expectation alertExpectation) alertExpectation {
 	if condition {
 		return expectation
@@ -49,26 +50,28 @@ func expectIf(condition bool, expectation alertExpectation) alertExpectation {
 }
 
 const (
-	scrapeInterval = 5 * time.Second // Prometheus looks so often, and evaluates its rules so often
-	// alertTolerance is how late an alert may be, and how long it may go on: two scrapes, one evaluation, and the time
-	// that machines need to find each other.
+	scrapeInterval = 5 * time.Second // how often Prometheus scrapes and evaluates its rules
+	// alertTolerance is how late an alert may start or end. It covers two scrapes, one evaluation, and the time
+	// that machines need to reconnect.
 	alertTolerance = 30 * time.Second
 )
 
-// alertModel is an alert that should fire when its truth has been wrong for some time.
+// alertModel describes an alert, which must fire once its expectation has been mustFire for pendingFor.
 type alertModel struct {
 	pendingFor  time.Duration
 	expectation func(p *alertChecker, at time.Time, instance string) alertExpectation
 }
 
-// alertModels are the alerts that may fire at all. All others never may.
+// alertModels contains the alerts that may fire. Any other alert fails the test.
 var alertModels = map[string]alertModel{
 	"StockadeDown": {time.Minute, firesDuring(faultDown)},
 	"StockadeCutOff": {30 * time.Second, func(p *alertChecker, at time.Time, instance string) alertExpectation {
-		return max(firesDuring(faultPartitioned)(p, at, instance), expectIf(p.hasFault(at, instance, faultLinkCut), mayFire)) // if the other one leads
+		// It fires if the other node leads.
+		return max(firesDuring(faultPartitioned)(p, at, instance), expectIf(p.hasFault(at, instance, faultLinkCut), mayFire))
 	}},
 	"StockadeDiskFilling": {time.Minute, func(p *alertChecker, at time.Time, instance string) alertExpectation {
-		return max(firesDuring(faultLowDisk)(p, at, instance), expectIf(p.hasFault(at, instance, faultFullDisk), mayFire)) // until it ends
+		// It fires until the node exits.
+		return max(firesDuring(faultLowDisk)(p, at, instance), expectIf(p.hasFault(at, instance, faultFullDisk), mayFire))
 	}},
 	"StockadeMemoryFilling": {time.Minute, firesDuring(faultLowMemory)},
 	"StockadeNoneMayFail": {5 * time.Minute, func(p *alertChecker, at time.Time, _ string) alertExpectation {
@@ -79,32 +82,33 @@ var alertModels = map[string]alertModel{
 	}},
 	"StockadeRestarts": {0, func(p *alertChecker, at time.Time, instance string) alertExpectation {
 		n := p.countStarts(at, 30*time.Minute, instance)
-		return max(expectIf(n > 3, mayFire), expectIf(n > 4, mustFire)) // two between two scrapes count once
+		return max(expectIf(n > 3, mayFire), expectIf(n > 4, mustFire)) // Two restarts between two scrapes count as one.
 	}},
 	"StockadeErrorsNow":              {30 * time.Second, firesOnErrorRatio(0.05, time.Minute)},
 	"StockadeErrorBudgetBurnsFast":   {0, firesOnErrorRatio(0.0144, time.Hour, 5*time.Minute)},
 	"StockadeErrorBudgetBurnsSlowly": {0, firesOnErrorRatio(0.006, 6*time.Hour, 30*time.Minute)},
 	"StockadeFollowerBehind": {time.Minute, func(p *alertChecker, at time.Time, _ string) alertExpectation {
-		return expectIf(p.unavailableNodes(at) > 0, mayFire) // it depends on what is sold meanwhile
+		return expectIf(p.unavailableNodes(at) > 0, mayFire) // It depends on the number of writes meanwhile.
 	}},
 	"StockadeBalancerFails": {30 * time.Second, func(p *alertChecker, at time.Time, _ string) alertExpectation {
 		for back := time.Duration(0); back < time.Minute; back += scrapeInterval {
 			if p.unavailableNodes(at.Add(-back)) > 0 || p.hasFault(at.Add(-back), "", faultBriefRestart) {
-				return mayFire // what it has sent to a machine that falls silent fails there
+				return mayFire // Requests that were sent to an unresponsive machine fail.
 			}
 		}
 		return mustNotFire
 	}},
 }
 
-// firesDuring is about processes that have one of these troubles.
+// firesDuring returns the expectation of an alert that fires while its process has one of the given faults.
 func firesDuring(kinds ...string) func(*alertChecker, time.Time, string) alertExpectation {
 	return func(c *alertChecker, at time.Time, instance string) alertExpectation {
 		return expectIf(c.hasFault(at, instance, kinds...), mustFire)
 	}
 }
 
-// firesOnErrorRatio is about the part of the clients' requests that fail, within each of some spans.
+// firesOnErrorRatio returns the expectation of an alert that fires if the ratio of failed requests exceeds limit in
+// all windows. Between half and twice the limit, the alert may fire.
 func firesOnErrorRatio(limit float64, windows ...time.Duration) func(*alertChecker, time.Time, string) alertExpectation {
 	return func(c *alertChecker, at time.Time, _ string) alertExpectation {
 		least := mustFire
@@ -116,23 +120,23 @@ func firesOnErrorRatio(limit float64, windows ...time.Duration) func(*alertCheck
 	}
 }
 
-// alertChecker compares the alerts of Prometheus with what was wrong.
+// alertChecker compares the alerts that Prometheus fired with the faults that were injected.
 type alertChecker struct {
 	*prometheusServer
-	processes []*process // that it watches
+	processes []*process // the processes that Prometheus monitors
 	began     time.Time
 	mu        sync.Mutex
 	faults    []faultPeriod
 	responses []responseTotals
 }
 
-// responseTotals is that a client had an answer, and how many it had until then.
+// responseTotals counts the responses that clients had received up to some time.
 type responseTotals struct {
 	at          time.Time
 	all, failed int
 }
 
-// recordFault notes a trouble.
+// recordFault calls inject, and records that the processes had a fault for that time.
 func (c *alertChecker) recordFault(kind string, processes []*process, inject func()) {
 	period := faultPeriod{kind: kind, processes: processes, from: time.Now()}
 	inject()
@@ -142,7 +146,8 @@ func (c *alertChecker) recordFault(kind string, processes []*process, inject fun
 	c.faults = append(c.faults, period)
 }
 
-// hasFault reports whether a process, or any, has one of these troubles.
+// hasFault reports whether an instance had one of the given faults at a time. An empty instance matches any
+// process.
 func (c *alertChecker) hasFault(at time.Time, instance string, kinds ...string) bool {
 	return slices.ContainsFunc(c.faults, func(period faultPeriod) bool {
 		return slices.Contains(kinds, period.kind) && !at.Before(period.from) && !at.After(period.to) &&
@@ -150,7 +155,7 @@ func (c *alertChecker) hasFault(at time.Time, instance string, kinds ...string) 
 	})
 }
 
-// unavailableNodes is how many nodes the others do without.
+// unavailableNodes returns the number of nodes that were down or partitioned at a time.
 func (c *alertChecker) unavailableNodes(at time.Time) (n int) {
 	for _, proc := range c.processes {
 		if proc.args[0] == "node" && c.hasFault(at, proc.Ops, faultDown, faultPartitioned) {
@@ -171,7 +176,7 @@ func (c *alertChecker) countStarts(at time.Time, within time.Duration, instance 
 	return n
 }
 
-// errorRatio is the part of the answers that said that the service has failed.
+// errorRatio returns the fraction of responses with a 5xx status in the window that ends at the given time.
 func (c *alertChecker) errorRatio(at time.Time, within time.Duration) float64 {
 	until := func(t time.Time) responseTotals {
 		i, _ := slices.BinarySearchFunc(c.responses, t, func(a responseTotals, t time.Time) int { return a.at.Compare(t) })
@@ -181,10 +186,11 @@ func (c *alertChecker) errorRatio(at time.Time, within time.Duration) float64 {
 		return c.responses[i-1]
 	}
 	a, b := until(at.Add(-within)), until(at)
-	return float64(b.failed-a.failed) / max(within.Seconds(), float64(b.all-a.all)) // as the rules have it
+	// The recording rules use the same formula.
+	return float64(b.failed-a.failed) / max(within.Seconds(), float64(b.all-a.all))
 }
 
-// recordResponse takes the status of an answer to a client.
+// recordResponse records the status of a response to a client.
 func (c *alertChecker) recordResponse(status int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -199,7 +205,7 @@ func (c *alertChecker) recordResponse(status int) {
 	c.responses = append(c.responses, sum)
 }
 
-// queryFiringAlerts are the alerts, by name, process and time.
+// queryFiringAlerts returns the times at which alerts were firing, by alert name and instance.
 func (c *alertChecker) queryFiringAlerts(from, to time.Time) (map[string]map[string]map[time.Time]bool, error) {
 	q := url.Values{
 		"query": {`ALERTS{alertstate="firing"}`}, "step": {fmt.Sprint(scrapeInterval.Seconds())},
@@ -237,7 +243,7 @@ func (c *alertChecker) queryFiringAlerts(from, to time.Time) (map[string]map[str
 	return all, nil
 }
 
-// check fails the test for each alert that fired without its trouble, and each that did not fire.
+// check fails the test for each alert that fired without a matching fault, and for each alert that was missing.
 func (c *alertChecker) check(t *testing.T) {
 	t.Helper()
 	for _, period := range c.faults {
@@ -272,12 +278,12 @@ func (c *alertChecker) check(t *testing.T) {
 	}
 }
 
-// perInstanceAlerts are the alerts that name a process.
+// perInstanceAlerts contains the alerts that have an instance label.
 var perInstanceAlerts = map[string]bool{
 	"StockadeDown": true, "StockadeCutOff": true, "StockadeDiskFilling": true, "StockadeMemoryFilling": true, "StockadeRestarts": true,
 }
 
-// checkAlert holds one alert against the truth, step by step.
+// checkAlert compares one alert of one instance with its expectation, at every scrape between from and to.
 func (c *alertChecker) checkAlert(t *testing.T, name, instance string, fired map[time.Time]bool, from, to time.Time) {
 	t.Helper()
 	alert, known := alertModels[name]
@@ -285,14 +291,16 @@ func (c *alertChecker) checkAlert(t *testing.T, name, instance string, fired map
 	last := ""
 	for at := from; at.Before(to); at = at.Add(scrapeInterval) {
 		actual := expectIf(fired[at], mustFire)
-		strongest, weakest := mustNotFire, mustFire // within the slack, and for as long as it needs
-		// From a little later on: a trouble is noted until all is well, and the alert ends before.
-		for undo := -2 * scrapeInterval; known && undo <= alertTolerance+alert.pendingFor; undo += scrapeInterval {
+		// strongest covers alertTolerance, and weakest also covers the pending time of the alert.
+		strongest, weakest := mustNotFire, mustFire
+		// The window ends slightly in the future, because a fault is recorded until all is healthy, and its alert
+		// ends earlier.
+		for ago := -2 * scrapeInterval; known && ago <= alertTolerance+alert.pendingFor; ago += scrapeInterval {
 			now := mustNotFire
-			if !at.Add(-undo).Before(from) {
-				now = alert.expectation(c, at.Add(-undo), instance)
+			if !at.Add(-ago).Before(from) {
+				now = alert.expectation(c, at.Add(-ago), instance)
 			}
-			if weakest = min(weakest, now); undo <= alertTolerance {
+			if weakest = min(weakest, now); ago <= alertTolerance {
 				strongest = max(strongest, now)
 			}
 		}
@@ -317,6 +325,6 @@ func (c *alertChecker) checkAlert(t *testing.T, name, instance string, fired map
 		t.Logf("%s %s: %v", name, instance, spans)
 	}
 	if len(spans["FALSE"])+len(spans["MISSING"]) > 0 {
-		t.Errorf("%s %s was false or missing", name, instance)
+		t.Errorf("the alert %s %s fired without a fault or failed to fire; the periods are logged above", name, instance)
 	}
 }

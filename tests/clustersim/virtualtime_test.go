@@ -11,9 +11,8 @@ import (
 	"stockade/internal/testutil/simtime"
 )
 
-// inVirtualTime runs f in a bubble. A node whose disk has failed leaves
-// goroutines that wait for Raft's stopped main loop; a process would exit. Any
-// other remaining goroutine fails the test.
+// inVirtualTime runs f in a synctest bubble. A node whose disk has failed leaves goroutines that wait for Raft's
+// stopped main loop, where a real process would exit. Any other remaining goroutine fails the test.
 func inVirtualTime(t *testing.T, f func(t *testing.T)) {
 	defer func() {
 		p := recover()
@@ -26,24 +25,23 @@ func inVirtualTime(t *testing.T, f func(t *testing.T)) {
 		stacks := make([]byte, 16<<20)
 		for _, stack := range strings.Split(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
 			if strings.Contains(stack, "synctest bubble") && !strings.Contains(stack, "raft.(*deferError).Error") {
-				t.Errorf("left behind: %s", stack)
+				t.Errorf("leaked goroutine: %s", stack)
 			}
 		}
 	}()
-	// What is pooled may have channels of an earlier bubble. A pool is empty after two collections.
+	// Pooled objects can contain channels from an earlier bubble. Two garbage collections empty every pool.
 	runtime.GC()
 	runtime.GC()
 	stop := limitHeap(t, heapLimit)
 	defer stop()
 	simtime.Test(t, func(t *testing.T) {
-		hangs := time.AfterFunc(maxVirtualTime, func() { panic(fmt.Sprintf("the cluster goes on after %v of virtual time", maxVirtualTime)) })
+		hangs := time.AfterFunc(maxVirtualTime, func() { panic(fmt.Sprintf("the simulation is still running after %v of virtual time", maxVirtualTime)) })
 		defer hangs.Stop()
 		f(t)
 	})
 }
 
-// limitHeap ends the process if a cluster takes more memory than most: in
-// virtual time a leak grows fast.
+// limitHeap panics if the heap exceeds maxBytes before stop is called. In virtual time, a leak grows quickly.
 func limitHeap(t *testing.T, maxBytes uint64) (stop func()) {
 	tick, done := time.NewTicker(100*time.Millisecond), make(chan struct{})
 	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
@@ -55,7 +53,7 @@ func limitHeap(t *testing.T, maxBytes uint64) (stop func()) {
 			case <-tick.C:
 			}
 			if metrics.Read(sample); sample[0].Value.Uint64() > maxBytes {
-				panic(fmt.Sprintf("%s: the cluster takes more than %d MiB of memory", t.Name(), maxBytes>>20))
+				panic(fmt.Sprintf("%s: the cluster uses more than %d MiB of memory", t.Name(), maxBytes>>20))
 			}
 		}
 	}()

@@ -12,31 +12,15 @@ import (
 	"stockade/router/api"
 )
 
-// startRouter starts a router for the time of the test.
-func startRouter(t *testing.T, id string, args ...string) *process {
-	t.Helper()
-	p := newRouter(t, id, args...)
-	p.startWithCleanup(t)
-	p.waitUntilReady(t)
-	return p
-}
-
-// newRouter prepares the process of a router.
-func newRouter(t *testing.T, id string, args ...string) *process {
-	t.Helper()
-	host := clitest.LoopbackPrefix() + "1"
-	return &process{id: id, dir: t.TempDir(), args: append([]string{"router", "--id", id, "--http", host + ":8400", "--ops", host + ":8401"}, args...)}
-}
-
-// TestMovedNodeIsFound: a node that comes back at other addresses takes part again, and
-// nobody else is restarted.
+// TestMovedNodeIsFound restarts a node at new addresses. The node must rejoin the cluster without a restart of any
+// other process.
 func TestMovedNodeIsFound(t *testing.T) {
 	nodes := sharedNodes(t)
 	router, moved := startRouter(t, "r1", "--join", nodes[0].Gossip), nodes[2]
 	moved.kill(t)
 	old, _, _ := strings.Cut(moved.Peer, ":")
 	host := clitest.LoopbackPrefix() + "1"
-	for _, p := range nodes { // the others get its new address with their next start
+	for _, p := range nodes { // The other nodes get the new address at their next start.
 		for i := range p.args {
 			p.args[i] = strings.ReplaceAll(p.args[i], old+":", host+":")
 		}
@@ -57,7 +41,7 @@ func TestMovedNodeIsFound(t *testing.T) {
 					return nil
 				}
 			}
-			return fmt.Errorf("it sees %+v", c.Nodes)
+			return fmt.Errorf("the node list is %+v", c.Nodes)
 		})
 	}
 	checkReplicasAgree(t, nodes)

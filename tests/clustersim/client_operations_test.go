@@ -9,46 +9,51 @@ import (
 	"stockade/tests/checker"
 )
 
-// Later operations on reservations, and changes of the stock meanwhile.
+// This file contains the operations on existing reservations, and the concurrent stock changes.
 
-// longAgo is before any run.
+// longAgo is a time before the start of any simulation.
 const longAgo = "1999-12-31T00:00:00Z"
 
-// mediumTTL extends some short holds: long enough to be visible after their original
-// expiry, short enough to expire during a run.
+// mediumTTL extends some short reservations. It is long enough to outlast their original expiry, and short enough
+// to expire during a run.
 const mediumTTL = 6 * time.Second
 
-// extend extends a reservation and returns its new lifetime. Some, also of those that would
-// expire soon, live until their client ends them.
+// extend extends a reservation and returns its new TTL. Some short reservations get longTTL, and then last until
+// their client ends them.
 func (c *client) extend(reserveCall checker.Call, id string, ttl time.Duration) (time.Duration, error) {
 	longer := longTTL
 	if ttl == shortTTL && c.rand.IntN(2) == 0 {
 		longer = mediumTTL
 	}
-	reserveCall.Kind, reserveCall.ID, reserveCall.TTL = checker.Extend, id, longer
+	reserveCall.Kind = checker.Extend
+	reserveCall.ID = id
+	reserveCall.TTL = longer
 	body := map[string]any{"ttl_seconds": int(longer.Seconds())}
 	got, err := c.sendWithRetries(request{Call: reserveCall, path: "/v1/reservations/" + id + "/extend", body: body})
 	switch {
 	case err != nil:
 		return ttl, err
 	case got.Outcome == checker.Expired && ttl == shortTTL:
-		return ttl, nil // it had expired before
+		return ttl, nil // The reservation had already expired.
 	case got.Outcome != checker.Held:
-		return ttl, fmt.Errorf("extend %s: %s %s", id, got.Outcome, got.Code)
+		return ttl, fmt.Errorf("extending %s returned %s %s, want success", id, got.Outcome, got.Code)
 	}
-	if ttl == shortTTL { // it is read again around its original expiry
+	if ttl == shortTTL { // The next call comes around the original expiry.
 		<-time.After(time.Duration(c.rand.Int64N(int64(2 * shortTTL))))
 	}
 	return longer, nil
 }
 
-// changeCart wants more or fewer units in a reservation, and returns how many it has then.
+// changeCart changes the quantity of a reservation at random, and returns the resulting quantity.
 func (c *client) changeCart(reserveCall checker.Call, id string) (int, error) {
 	oldUnits, newUnits := reserveCall.Units, 1+c.rand.IntN(4)
 	if newUnits == oldUnits {
 		return oldUnits, nil
 	}
-	reserveCall.Kind, reserveCall.ID, reserveCall.Op, reserveCall.Units = checker.Change, id, reserveCall.Key+"-change", newUnits-oldUnits
+	reserveCall.Kind = checker.Change
+	reserveCall.ID = id
+	reserveCall.Op = reserveCall.Key + "-change"
+	reserveCall.Units = newUnits - oldUnits
 	body := map[string]any{"lines": []map[string]any{{"sku": reserveCall.SKU, "quantity": newUnits}}}
 	got, err := c.sendWithRetries(request{Call: reserveCall, path: "/v1/reservations/" + id + "/change", body: body})
 	switch got.Outcome {
@@ -56,40 +61,42 @@ func (c *client) changeCart(reserveCall checker.Call, id string) (int, error) {
 		oldUnits = newUnits
 	case checker.Short, checker.Expired:
 	default:
-		err = errors.Join(err, fmt.Errorf("change %s: %s %s", id, got.Outcome, got.Code))
+		err = errors.Join(err, fmt.Errorf("changing %s returned the unexpected outcome %s %s", id, got.Outcome, got.Code))
 	}
 	return oldUnits, err
 }
 
-// returnUnits returns sold units, sometimes in parts. If units are scarce, nearly all of them
-// are returned.
+// returnUnits returns sold units, sometimes in several parts. If stock is scarce, it returns nearly all sales.
 func (c *client) returnUnits(reserveCall checker.Call, id string) error {
 	if n := c.rand.IntN(12); n == 0 || !c.sim.scarce && n < 6 {
 		return nil
 	}
 	for left, part := reserveCall.Units, 1; left > 0; part++ {
 		req := request{Call: reserveCall, path: "/v1/reservations/" + id + "/return"}
-		req.Kind, req.ID, req.Op, req.Units = checker.Return, id, fmt.Sprintf("%s-return-%d", reserveCall.Key, part), 1+c.rand.IntN(left)
-		if req.Units < left || c.rand.IntN(2) == 0 { // without lines everything left is returned
+		req.Kind = checker.Return
+		req.ID = id
+		req.Op = fmt.Sprintf("%s-return-%d", reserveCall.Key, part)
+		req.Units = 1 + c.rand.IntN(left)
+		if req.Units < left || c.rand.IntN(2) == 0 { // A request without lines returns all remaining units.
 			req.body = map[string]any{"lines": []map[string]any{{"sku": reserveCall.SKU, "quantity": req.Units}}}
 		}
 		got, err := c.sendWithRetries(req)
 		if err == nil && got.Outcome != checker.Sold && got.Outcome != checker.Returned {
-			err = fmt.Errorf("return %d of %s: %s %s", req.Units, id, got.Outcome, got.Code)
+			err = fmt.Errorf("returning %d units of %s had the outcome %s %s, want success", req.Units, id, got.Outcome, got.Code)
 		}
 		if err != nil {
 			return err
 		}
 		left -= req.Units
 		if !c.sim.scarce && c.rand.IntN(3) == 0 {
-			return nil // the rest stays sold
+			return nil // The remaining units stay sold.
 		}
 	}
 	return nil
 }
 
-// runStockChanges changes the stock until the run is over: it adds units, and removes them again if
-// they are not held, or moves them to another SKU.
+// runStockChanges changes the stock until the simulation stops. It adds units by restocks and counts. It later
+// removes them by an adjustment or moves them to another SKU, unless they are reserved.
 func (c *client) runStockChanges() {
 	surplus, found := map[string]int{}, map[string]int{}
 	for n := 0; !c.sim.stopping.Load() && !c.sim.t.Failed(); n++ {
@@ -105,7 +112,7 @@ func (c *client) runStockChanges() {
 				req.body, req.path = map[string]any{"to_sku": to, "quantity": -req.Units}, "/v1/skus/"+sku+"/move"
 				req.moveTargetCall = &checker.Call{Kind: checker.Restock, Key: req.Key + "-to", SKU: to, Units: -req.Units}
 			}
-		case c.rand.IntN(2) == 0: // it matters how many more were counted than booked, in all counts
+		case c.rand.IntN(2) == 0: // A count reports the total surplus over the book inventory.
 			req.Kind = checker.Count
 			found[sku] += req.Units
 			req.body = map[string]any{"booked": 1, "counted": 1 + found[sku]}
@@ -116,14 +123,14 @@ func (c *client) runStockChanges() {
 		got, err := c.sendWithRetries(req)
 		switch {
 		case err != nil:
-			c.sim.t.Errorf("%s of %s: %v", req.Kind, sku, err)
+			c.sim.t.Errorf("%s of %s failed: %v", req.Kind, sku, err)
 		case got.Outcome == checker.Done:
 			surplus[sku] += req.Units
 			if req.moveTargetCall != nil {
 				surplus[req.moveTargetCall.SKU] += req.moveTargetCall.Units
 			}
 		case got.Code != "below-reserved":
-			c.sim.t.Errorf("%s of %s: %s %s", req.Kind, sku, got.Outcome, got.Code)
+			c.sim.t.Errorf("%s of %s returned %s %s, want success or below-reserved", req.Kind, sku, got.Outcome, got.Code)
 		}
 	}
 }

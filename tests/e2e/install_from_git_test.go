@@ -15,8 +15,8 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// TestInstallClientsFromGit installs each client from this repository with the commands in its README, and runs the first program
-// of that README twice. It also runs the JavaScript sample of the root README.
+// TestInstallClientsFromGit installs each client from this repository with the commands in its README, and runs the
+// first program of that README twice. It also runs the JavaScript sample of the root README.
 func TestInstallClientsFromGit(t *testing.T) {
 	nodes := sharedNodes(t)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/demo-git", "", map[string]any{"on_hand": 100})
@@ -69,15 +69,15 @@ func firstCodeBlock(t *testing.T, path, heading, language string) string {
 	return block
 }
 
-// serveRepository serves what is committed here as the branch main, and gives the environment in which git finds it
-// at git.invalid, and package managers ask nobody else about it.
+// serveRepository serves the current commit as the branch main on a local HTTP server. It returns environment
+// variables that make Git find the repository at git.invalid, and keep package managers from looking elsewhere.
 func serveRepository(t *testing.T) (env []string) {
 	t.Helper()
 	dir := t.TempDir()
 	git := func(args ...string) string {
 		out, err := exec.CommandContext(t.Context(), "git", args...).Output()
 		if err != nil {
-			t.Fatalf("git %v: %v", args, err)
+			t.Fatalf("git %v failed: %v", args, err)
 		}
 		return strings.TrimSpace(string(out))
 	}
@@ -88,6 +88,7 @@ func serveRepository(t *testing.T) (env []string) {
 	return []string{
 		"GIT_CONFIG_COUNT=1", fmt.Sprintf("GIT_CONFIG_KEY_0=url.%s/.insteadOf", server.URL), "GIT_CONFIG_VALUE_0=https://git.invalid/",
 		"GOFLAGS=" + os.Getenv("GOFLAGS") + " -mod=mod", "COMPOSER_ALLOW_SUPERUSER=1",
-		"PIP_NO_BUILD_ISOLATION=0", "PIP_NO_INDEX=1", // what builds a package is installed, for not everybody reaches the index
+		// The build tools are installed, because the package index may be unreachable.
+		"PIP_NO_BUILD_ISOLATION=0", "PIP_NO_INDEX=1",
 	}
 }

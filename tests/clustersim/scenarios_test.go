@@ -10,17 +10,16 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// successionCount is enough for one run in three to fail without the fix, which is in
-// shard/raftgroup/gate.go.
+// successionCount is enough to fail one run in three if the RPC filter in shard/raftgroup does not cap a follower's
+// commit index.
 const successionCount = 10
 
-// TestOldLeaderRejoinsBeforeSuccessorCommits: a leader returns with entries that no other replica has,
-// while its successor's first entry is blocked by a slow disk. The leader's entry at that
-// index was never committed, and no replica may apply it.
+// TestOldLeaderRejoinsBeforeSuccessorCommits reconnects a former leader that has entries which no other replica
+// has, while a stalled disk blocks the first entry of its successor. The former leader's entry at that index was
+// never committed, so no replica may apply it.
 func TestOldLeaderRejoinsBeforeSuccessorCommits(t *testing.T) {
 	skipIfShort(t)
-	seed := uintFromEnv(t, seedEnv, rand.Uint64())
-	t.Logf("again: %s=%d go test -count=1 -run '^TestLeaderReturnsToItsSuccessor$' ./tests/clustersim", seedEnv, seed)
+	seed := chooseSeed(t)
 	simulate(t, seed, func(*simulation) {}, func(sim *simulation, rng *rand.Rand) {
 		for range successionCount {
 			sim.rejoinDuringSuccession(rng)
@@ -28,12 +27,11 @@ func TestOldLeaderRejoinsBeforeSuccessorCommits(t *testing.T) {
 	})
 }
 
-// rejoinDuringSuccession isolates the leader of shard 0, and reconnects it while its successor waits for
-// its disk.
+// rejoinDuringSuccession isolates the leader of shard 0, and reconnects it while its successor waits for its disk.
 func (sim *simulation) rejoinDuringSuccession(rng *rand.Rand) {
 	sim.waitUntilHealthy()
 	old := sim.waitForLeader(0)
-	sim.logf("%s, which leads, is cut off, and the disks of the others stall", old.name)
+	sim.logf("%s, which leads, is partitioned, and the disks of the others stall", old.name)
 	sim.net.Isolate(old.name, true)
 	for _, h := range sim.hosts {
 		if h != old {
@@ -41,17 +39,17 @@ func (sim *simulation) rejoinDuringSuccession(rng *rand.Rand) {
 		}
 	}
 	<-time.After(2*time.Second + time.Duration(rng.Int64N(int64(2*time.Second))))
-	sim.logf("%s is back", old.name)
+	sim.logf("%s is reconnected", old.name)
 	sim.net.Isolate(old.name, false)
 	<-time.After(time.Duration(rng.Int64N(int64(200 * time.Millisecond))))
-	sim.logf("the disks are back")
+	sim.logf("the disks work again")
 	for _, h := range sim.hosts {
 		h.disk.Stall(false)
 	}
 	sim.waitForProgress()
 }
 
-// waitForLeader returns the host that leads a shard.
+// waitForLeader waits until a shard has a ready leader, and returns the leader's host.
 func (sim *simulation) waitForLeader(shard int) (leader *host) {
 	sim.eventually(fmt.Sprintf("shard %d has a leader", shard), startTimeout, func() error {
 		for _, h := range sim.hosts {
@@ -61,17 +59,16 @@ func (sim *simulation) waitForLeader(shard int) (leader *host) {
 				return nil
 			}
 		}
-		return fmt.Errorf("none is ready")
+		return fmt.Errorf("no leader is ready")
 	})
 	return leader
 }
 
-// TestStopWithAHungDisk stops nodes whose disks have just begun to hang. A node with
-// unwritten data must report why it can't stop in time, and lose nothing.
+// TestStopWithAHungDisk stops nodes just after their disks have stalled. A node with unwritten data must report why
+// it cannot stop in time, and must lose no acknowledged write.
 func TestStopWithAHungDisk(t *testing.T) {
 	skipIfShort(t)
-	seed := uintFromEnv(t, seedEnv, rand.Uint64())
-	t.Logf("again: %s=%d go test -count=1 -run '^TestStopWithAHungDisk$' ./tests/clustersim", seedEnv, seed)
+	seed := chooseSeed(t)
 	simulate(t, seed, func(*simulation) {}, func(sim *simulation, rng *rand.Rand) {
 		for range 15 {
 			sim.waitUntilHealthy()
@@ -87,16 +84,17 @@ func TestStopWithAHungDisk(t *testing.T) {
 	})
 }
 
-// TestCatchUpBySnapshots: hosts miss more than the logs keep, and have another fault while
-// they receive snapshots.
+// TestCatchUpBySnapshots partitions hosts until they need snapshots, and injects another fault while they receive
+// those snapshots.
 func TestCatchUpBySnapshots(t *testing.T) {
 	skipIfShort(t)
-	seed := uintFromEnv(t, seedEnv, rand.Uint64())
-	t.Logf("again: %s=%d go test -count=1 -run '^TestCatchUpBySnapshots$' ./tests/clustersim", seedEnv, seed)
+	seed := chooseSeed(t)
 	prepare := func(sim *simulation) {
 		sim.maxOrderPause = 40 * time.Millisecond
-		// Logs keep only seconds.
-		sim.baseConfig.Storage.SnapshotEvery, sim.baseConfig.Storage.SnapshotAfter, sim.baseConfig.Storage.Trailing = time.Second, 8, 4
+		// The logs retain only a few seconds of entries.
+		sim.baseConfig.Storage.SnapshotEvery = time.Second
+		sim.baseConfig.Storage.SnapshotAfter = 8
+		sim.baseConfig.Storage.Trailing = 4
 	}
 	simulate(t, seed, prepare, func(sim *simulation, rng *rand.Rand) {
 		for range 5 {
@@ -105,19 +103,20 @@ func TestCatchUpBySnapshots(t *testing.T) {
 	})
 }
 
-// faultDuringCatchUp reconnects a host, which is isolated, paused or stopped meanwhile.
+// faultDuringCatchUp partitions a host until it needs snapshots, and reconnects it. It then pauses, kills, powers
+// off or stops that host.
 func (sim *simulation) faultDuringCatchUp(rng *rand.Rand) {
 	sim.waitUntilHealthy()
 	h := sim.randomHost(rng)
-	sim.logf("%s is cut off until it needs snapshots", h.name)
+	sim.logf("%s is partitioned until it needs snapshots", h.name)
 	sim.net.Isolate(h.name, true)
 	<-time.After(20 * time.Second)
-	sim.logf("%s is back", h.name)
+	sim.logf("%s is reconnected", h.name)
 	sim.net.Isolate(h.name, false)
 	<-time.After(time.Duration(rng.Int64N(int64(2 * time.Second))))
 	switch rng.IntN(4) {
 	case 0:
-		sim.logf("%s stands still", h.name)
+		sim.logf("%s is paused", h.name)
 		h.setPaused(true)
 		<-time.After(time.Duration(rng.Int64N(int64(30 * time.Second))))
 		h.setPaused(false)
@@ -127,7 +126,7 @@ func (sim *simulation) faultDuringCatchUp(rng *rand.Rand) {
 			sim.t.Error(err)
 		}
 	case 2:
-		sim.logf("%s loses its power", h.name)
+		sim.logf("%s loses power", h.name)
 		if err := h.losePower(h.disk.Draw()); err != nil {
 			sim.t.Error(err)
 		}
@@ -139,10 +138,10 @@ func (sim *simulation) faultDuringCatchUp(rng *rand.Rand) {
 	sim.waitForProgress()
 }
 
-// skipIfShort leaves a test to make check: TestRandomFaults runs the same code for the race detector.
+// skipIfShort skips a long simulation under -short. TestRandomFaults runs the same code under the race detector.
 func skipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("simulates for long: make check")
+		t.Skip("long simulation: run make check")
 	}
 }

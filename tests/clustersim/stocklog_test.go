@@ -15,11 +15,11 @@ import (
 
 const (
 	stockSampleInterval = 250 * time.Millisecond
-	maxStockSamples     = 2000 // the last ones are kept
+	maxStockSamples     = 2000 // Older samples are dropped.
 )
 
-// stockLog periodically records the stock of all shards' leaders, and the levels
-// known to each host, to explain a failed run.
+// stockLog periodically records the buckets of all leaders and the stock levels that each host has cached. It helps
+// to explain a failed run.
 type stockLog struct {
 	mu      sync.Mutex
 	samples []stockSample
@@ -54,10 +54,10 @@ func (w *stockLog) sampleUntilStopped(sim *simulation) {
 	}
 }
 
-// compareStateHashes compares the replicas of a host with earlier states.
+// compareStateHashes checks the state hashes of a host's replicas against the hashes that were seen earlier.
 func (sim *simulation) compareStateHashes(h *host) {
 	if sim.t.Failed() {
-		return // the first difference is enough
+		return // Only the first difference is reported.
 	}
 	status, err := h.status()
 	if err == nil {
@@ -68,21 +68,21 @@ func (sim *simulation) compareStateHashes(h *host) {
 	}
 }
 
-// describeStock adds a host's stock and levels of one SKU.
+// describeStock appends a host's buckets and cached stock levels of one SKU to text.
 func describeStock(text *strings.Builder, name string, node *shard.Node, sku allocator.SKU) {
 	q := shardrpc.BucketsRequest{SKU: sku}
 	for i := range defaultShards {
 		q.Shards = append(q.Shards, allocator.ShardID(i))
 	}
 	fmt.Fprintf(text, "\n    %s, %s:", name, sku)
-	responses, _ := node.Local().Buckets(context.Background(), q) // the node may be stopping
+	responses, _ := node.Local().Buckets(context.Background(), q) // The node may be stopping.
 	for _, a := range responses {
 		if a.Report != nil {
-			fmt.Fprintf(text, " [%s, %d in line]", bucketText(a.Report), a.Waiting)
+			fmt.Fprintf(text, " [%s, %d waiting]", bucketText(a.Report), a.Waiting)
 		}
 	}
 	if cut, asOf, ok := node.LevelTable().Cut(sku); ok {
-		fmt.Fprintf(text, "; believes, as of %v ago:", time.Since(asOf))
+		fmt.Fprintf(text, "; cached levels from %v ago:", time.Since(asOf))
 		for i := range cut {
 			fmt.Fprintf(text, " [%s]", bucketText(&cut[i]))
 		}
@@ -90,14 +90,14 @@ func describeStock(text *strings.Builder, name string, node *shard.Node, sku all
 }
 
 func bucketText(b *allocator.BucketReport) string {
-	text := fmt.Sprintf("shard %d, %d applied: %d for sale, %d held, %d sold", b.Shard, b.Applied, b.Available, b.Reserved, b.Committed)
+	text := fmt.Sprintf("shard %d, %d applied: %d available, %d reserved, %d committed", b.Shard, b.Applied, b.Available, b.Reserved, b.Committed)
 	for _, f := range b.Flows {
 		text += fmt.Sprintf("; with %d: sent %d, acked %d, received %d", f.Peer, f.Sent, f.Acked, f.Received)
 	}
 	return text
 }
 
-// between returns the records of a period.
+// between returns the samples of a period as text.
 func (w *stockLog) between(from, to time.Duration) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

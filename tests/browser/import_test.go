@@ -14,8 +14,8 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// stockFiles are files as people have them, each with the stock that it gives and what is said of it. W- stands for the way
-// on which it comes in.
+// stockFiles are realistic stock files, each with the expected stock and a text that the import must report. The
+// test replaces "W-" with a different prefix for each import method.
 var stockFiles = []struct{ name, data, query, want, says string }{
 	{"german.csv", "Artikelnummer;Bestand;max_per_buyer\r\nW-lamp;1200;2\r\nW-vase;15;1\r\n", "", "lamp=1200 vase=15", ""},
 	{"names.csv", " SKU ,Name,On hand\nW-lamp,\"Lamp, green\",40\nW-vase,Vase,5\n", "", "lamp=40 vase=5", "Lamp, green"},
@@ -35,7 +35,8 @@ var stockFiles = []struct{ name, data, query, want, says string }{
 	{"marked.ndjson", "\uFEFF{\"sku\":\"W-a\",\"on_hand\":5.0}\n{\"sku\":\"W-b\",\"on_hand\":6,\"sale_starts_at\":null,\"metadata\":null}\n", "", "a=5 b=6", ""},
 }
 
-// checkStockFiles brings each file in through the API, the command line and the page: the stock is the same, and so is what they say.
+// checkStockFiles imports each file through the API, the command line and the console. All three must produce the
+// same SKUs and report the expected text.
 func (b *browser) checkStockFiles() {
 	b.visit("/#/skus", consolePages[2].ready)
 	methods := []struct {
@@ -51,20 +52,20 @@ func (b *browser) checkStockFiles() {
 				b.t.Fatal(err)
 			}
 			if output := method.bring(path, f.query); !strings.Contains(output, f.says) {
-				b.t.Errorf("%s by %s says %s", f.name, method.name, output)
+				b.t.Errorf("importing %s by %s did not report the expected text: %s", f.name, method.name, output)
 			}
 			units, rules := b.describeSKUs(prefix)
 			if first == "" {
 				first = rules
 			}
 			if units != f.want || rules != first {
-				b.t.Errorf("%s by %s gives %s, want %s\n%s", f.name, method.name, units, f.want, rules)
+				b.t.Errorf("importing %s by %s produced %s, want %s and the same policies for all methods:\n%s", f.name, method.name, units, f.want, rules)
 			}
 		}
 	}
 }
 
-// describeSKUs tells which SKUs there are with a prefix, and all that was set of them.
+// describeSKUs returns the stock and the policies of the SKUs with a prefix, as text without that prefix.
 func (b *browser) describeSKUs(prefix string) (units, policies string) {
 	var list struct{ Data []map[string]any }
 	b.callAPI("GET", b.adminURL+"/v1/skus?prefix="+prefix, "", &list)
@@ -96,7 +97,7 @@ func (b *browser) importByAPI(path, query string) string {
 	output, err := io.ReadAll(resp.Body)
 	var text any
 	if err != nil || json.Unmarshal(output, &text) != nil {
-		b.t.Fatalf("%s: %v", output, err)
+		b.t.Fatalf("the import returned %s (error %v), want JSON", output, err)
 	}
 	return fmt.Sprint(text)
 }
@@ -106,11 +107,11 @@ func (b *browser) importByCLI(path, query string) string {
 	if name, value, given := strings.Cut(query, "="); given {
 		args = append(args, "--"+name, value)
 	}
-	output, _ := exec.Command(b.program, args...).CombinedOutput() // it fails when a row is refused
+	output, _ := exec.Command(b.program, args...).CombinedOutput() // The command fails if a row is rejected.
 	return string(output)
 }
 
-// previewReady is true when the page shows what it makes of a file.
+// previewReady is a JavaScript condition that is true when the page shows the import preview of a file.
 const previewReady = `!document.querySelector('.result').hidden && !document.querySelector('.result h2').textContent.startsWith('Reading')`
 
 func (b *browser) importByConsole(path, query string) string {
@@ -129,7 +130,7 @@ func (b *browser) importByConsole(path, query string) string {
 	return output
 }
 
-// setImportOption sets a control of the first look, and waits until the file was read again.
+// setImportOption sets a control of the import preview, and waits until the file has been parsed again.
 func (b *browser) setImportOption(name, value string) {
 	b.t.Helper()
 	b.waitFor(previewReady)
@@ -137,7 +138,7 @@ func (b *browser) setImportOption(name, value string) {
 	b.waitFor(previewReady)
 }
 
-// uploadFile gives the page a file.
+// uploadFile uploads a file to the page, and waits for its preview.
 func (b *browser) uploadFile(name, data string) {
 	b.t.Helper()
 	file := filepath.Join(b.t.TempDir(), name)
@@ -148,7 +149,8 @@ func (b *browser) uploadFile(name, data string) {
 	b.waitFor(previewReady + ` && document.querySelector('.result h2').textContent.startsWith('` + name + `')`)
 }
 
-// checkImportMapping brings a list of tonight's goods in whose headings nobody knows. The next such file, a delivery, needs no pointing; then one is counted.
+// checkImportMapping imports a file with unknown headings by mapping its columns manually. A restock file with the
+// same headings must then need no mapping. Finally, it imports an inventory count.
 func (b *browser) checkImportMapping() {
 	b.visit("/#/skus", consolePages[2].ready)
 	expectText := func(text string) {
@@ -177,7 +179,7 @@ func (b *browser) checkImportMapping() {
 		State string `json:"status"`
 	}
 	if b.callAPI("GET", b.adminURL+"/v1/skus/TEE-007/availability", "", &sku); sku.State != "not_open" {
-		b.t.Errorf("before eight it is %q", sku.State)
+		b.t.Errorf("before the sale opens, the status is %q, want not_open", sku.State)
 	}
 	for _, preview := range []string{"1 SKU to update", "1 SKU unchanged"} {
 		b.uploadFile("note.csv", headings+"TEE-000;Shirt;19,99;5;2\n")
