@@ -59,26 +59,33 @@ func (r *skuOps) Counts(ctx context.Context, items []CountItem) ([]Counted, erro
 func (r *skuOps) AfterCounts(ctx context.Context, items []*api.CountItem) ([]int64, error) {
 	after := make([]int64, len(items))
 	skuAt := func(i int) allocator.SKU { return allocator.SKU(items[i].SKU) }
-	query := func(ctx context.Context, request shardrpc.ExistRequest, indexes []int) error {
-		for _, i := range indexes {
-			request.Counts = append(request.Counts, allocator.Counted{
-				Units: allocator.Quantity(items[i].Counted), At: allocator.Millis(items[i].CountedAt),
-			})
+	query := func(ctx context.Context, group anchorGroup) error {
+		counts := make([]allocator.Counted, len(group.indexes))
+		for n, i := range group.indexes {
+			counts[n] = allocator.Counted{Units: allocator.Quantity(items[i].Counted), At: allocator.Millis(items[i].CountedAt)}
 		}
-		a, err := r.dispatcher.Ask(ctx, request)
-		for n := 0; n < len(indexes) && err == nil; n++ {
-			after[indexes[n]] = int64(a.OnHand[n])
+		onHand, err := r.dispatcher.PreviewCounts(ctx, group.anchor, group.skus, counts)
+		if err != nil {
+			return err
 		}
-		return err
+		for n, i := range group.indexes {
+			after[i] = int64(onHand[n])
+		}
+		return nil
 	}
 	return after, r.queryAnchors(ctx, len(items), skuAt, query)
 }
 
-// queryAnchors groups n SKUs by anchor shard and calls query for each group, in chunks that fit one request. query
-// gets a request that lists the SKUs, and their indexes. It requires format 5.
+// anchorGroup lists SKUs that have the same anchor shard and fit one request.
+type anchorGroup struct {
+	anchor  allocator.ShardID
+	skus    []allocator.SKU
+	indexes []int // the index of each SKU in the caller's list
+}
+
+// queryAnchors groups n SKUs by anchor shard and calls query for each group. It requires format 5.
 func (r *skuOps) queryAnchors(
-	ctx context.Context, n int, skuAt func(int) allocator.SKU,
-	query func(context.Context, shardrpc.ExistRequest, []int) error,
+	ctx context.Context, n int, skuAt func(int) allocator.SKU, query func(context.Context, anchorGroup) error,
 ) error {
 	if err := r.requireFormat(format.Facts); err != nil {
 		return err
@@ -95,11 +102,11 @@ func (r *skuOps) queryAnchors(
 	}
 	for anchor, all := range indexesByAnchor {
 		for indexes := range slices.Chunk(all, shardrpc.MaxSKUsPerRequest) {
-			request := shardrpc.ExistRequest{Shard: anchor}
+			group := anchorGroup{anchor: anchor, indexes: indexes}
 			for _, i := range indexes {
-				request.SKUs = append(request.SKUs, skuAt(i))
+				group.skus = append(group.skus, skuAt(i))
 			}
-			if err := query(ctx, request, indexes); err != nil {
+			if err := query(ctx, group); err != nil {
 				return asUnavailable(err)
 			}
 		}

@@ -250,20 +250,24 @@ func (r *skuOps) Delivered(
 ) (restocked, sameQuantity []bool, err error) {
 	restocked, sameQuantity = make([]bool, len(lines)), make([]bool, len(lines))
 	skuAt := func(i int) allocator.SKU { return lines[i].SKU }
-	err = r.queryAnchors(ctx, len(lines), skuAt, func(ctx context.Context, request shardrpc.ExistRequest, indexes []int) error {
-		bodies := make([]allocator.Fingerprint, len(indexes))
-		for n, i := range indexes {
+	err = r.queryAnchors(ctx, len(lines), skuAt, func(ctx context.Context, group anchorGroup) error {
+		keys := make([]allocator.Key, len(group.indexes))
+		expected := make([]allocator.Fingerprint, len(group.indexes))
+		for n, i := range group.indexes {
 			restock := &api.RestockRequest{Quantity: int64(lines[i].Quantity), Reference: reference}
 			cmd := r.restockCommand(string(lines[i].SKU), reference, restock)
-			request.Keys = append(request.Keys, cmd.Key)
-			bodies[n] = cmd.Body
+			keys[n] = cmd.Key
+			expected[n] = cmd.Body
 		}
-		a, err := r.dispatcher.Ask(ctx, request)
-		for n := 0; n < len(indexes) && err == nil; n++ {
-			restocked[indexes[n]] = a.Bodies[n] != 0
-			sameQuantity[indexes[n]] = a.Bodies[n] == bodies[n]
+		applied, err := r.dispatcher.ReadFingerprints(ctx, group.anchor, group.skus, keys)
+		if err != nil {
+			return err
 		}
-		return err
+		for n, i := range group.indexes {
+			restocked[i] = applied[n] != 0
+			sameQuantity[i] = applied[n] == expected[n]
+		}
+		return nil
 	})
 	return restocked, sameQuantity, err
 }

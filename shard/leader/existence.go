@@ -132,7 +132,7 @@ func (c *existenceChecker) queryAnchor(anchor allocator.ShardID) {
 		}
 		skus := slices.Collect(maps.Keys(batch))
 		ctx, cancel := context.WithTimeout(c.ctx, existenceTimeout)
-		exist, err := c.cluster.Exist(ctx, shardrpc.ExistRequest{Shard: anchor, SKUs: skus})
+		exist, err := c.cluster.Exist(ctx, anchor, skus)
 		cancel()
 		if err == nil {
 			c.recordAbsent(anchor, skus, exist)

@@ -63,12 +63,12 @@ type blockingAnchors struct {
 	requests [][]allocator.SKU
 }
 
-func (a *blockingAnchors) Exist(_ context.Context, r shardrpc.ExistRequest) ([]bool, error) {
+func (a *blockingAnchors) Exist(_ context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error) {
 	a.mu.Lock()
-	a.requests = append(a.requests, r.SKUs)
+	a.requests = append(a.requests, skus)
 	a.mu.Unlock()
 	<-a.release
-	return make([]bool, len(r.SKUs)), nil
+	return make([]bool, len(skus)), nil
 }
 
 func (a *blockingAnchors) requestCount() int {
@@ -132,9 +132,9 @@ func TestExistenceChecksAreBatched(t *testing.T) {
 // unresponsiveAnchors never replies to existence requests.
 type unresponsiveAnchors struct{ Cluster }
 
-func (unresponsiveAnchors) Exist(ctx context.Context, r shardrpc.ExistRequest) ([]bool, error) {
+func (unresponsiveAnchors) Exist(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error) {
 	<-ctx.Done()
-	return nil, &shardrpc.UnavailableError{Shard: r.Shard}
+	return nil, &shardrpc.UnavailableError{Shard: anchor}
 }
 
 // TestUnresponsiveAnchorIsNamedByTheDeadline lets many requests wait for an anchor that does not respond. Each must
@@ -173,8 +173,8 @@ type constantAnchors struct {
 	exist bool
 }
 
-func (a constantAnchors) Exist(_ context.Context, r shardrpc.ExistRequest) ([]bool, error) {
-	return slices.Repeat([]bool{a.exist}, len(r.SKUs)), nil
+func (a constantAnchors) Exist(_ context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error) {
+	return slices.Repeat([]bool{a.exist}, len(skus)), nil
 }
 
 // TestChecksOfAbsentSKUsAreRateLimited checks 6,000 SKUs at once. The rate limit must apply to nonexistent SKUs

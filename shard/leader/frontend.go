@@ -47,7 +47,7 @@ type Cluster interface {
 	// ReadStock reads the quantities of several SKUs from every shard.
 	ReadStock(ctx context.Context, query shardrpc.StockQuery) []shardrpc.Gathered
 	// Exist asks an anchor shard which of the given SKUs exist.
-	Exist(ctx context.Context, r shardrpc.ExistRequest) ([]bool, error)
+	Exist(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error)
 }
 
 // Levels is the cache of the stock levels of all shards. *levels.Table implements it.

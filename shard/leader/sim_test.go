@@ -276,20 +276,20 @@ func (c *simCluster) Buckets(ctx context.Context, sku allocator.SKU, strong bool
 }
 
 // Exist implements Cluster. It takes two network hops.
-func (c *simCluster) Exist(ctx context.Context, r shardrpc.ExistRequest) ([]bool, error) {
+func (c *simCluster) Exist(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error) {
 	hop := time.NewTimer(2 * c.drawDelay())
 	defer hop.Stop()
 	select {
 	case <-hop.C:
 	case <-ctx.Done():
 	}
-	s := c.shards[r.Shard]
+	s := c.shards[anchor]
 	if !s.reachable() || ctx.Err() != nil {
-		return nil, &shardrpc.UnavailableError{Shard: r.Shard}
+		return nil, &shardrpc.UnavailableError{Shard: anchor}
 	}
-	exist := make([]bool, len(r.SKUs))
+	exist := make([]bool, len(skus))
 	s.Read(func(st *ledger.State) {
-		for i, sku := range r.SKUs {
+		for i, sku := range skus {
 			exist[i] = st.Knows(sku)
 		}
 	})

@@ -261,45 +261,6 @@ func (d *Dispatcher) SKUs(ctx context.Context, r SKUsRequest) (SKUsAnswer, error
 	return a, err
 }
 
-// SKUsExist reports for each SKU of the request whether it exists. It retries like LookupSKUs.
-func (d *Dispatcher) Exist(ctx context.Context, r ExistRequest) ([]bool, error) {
-	a, err := d.Ask(ctx, r)
-	return a.Exist, err
-}
-
-// ReadShipmentStates returns the shipment state of each SKU on one shard. It retries like LookupSKUs.
-func (d *Dispatcher) Sales(ctx context.Context, shard allocator.ShardID, skus []allocator.SKU) ([]allocator.Sales, error) {
-	a, err := d.Ask(ctx, ExistRequest{Shard: shard, SKUs: skus, Sales: true})
-	return a.Sales, err
-}
-
-// WaitlistPosition returns the position of an entry on a SKU's waitlist, starting at 1. It returns 0 if the entry
-// is not on the list. It retries like LookupSKUs.
-func (d *Dispatcher) Place(
-	ctx context.Context, anchor allocator.ShardID, sku allocator.SKU, id allocator.ReservationID,
-) (int, error) {
-	a, err := d.Ask(ctx, ExistRequest{Shard: anchor, SKUs: []allocator.SKU{sku}, Waits: &id})
-	return a.Place, err
-}
-
-// LookupSKUs sends r to the shard's leader, and retries until ctx ends. The read is linearizable. The error is an
-// *UnavailableError.
-func (d *Dispatcher) Ask(ctx context.Context, r ExistRequest) (a ExistAnswer, err error) {
-	err = d.readFromLeader(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
-		var err error
-		a, err = n.Exist(ctx, r)
-		complete := len(a.Exist) == len(r.SKUs) &&
-			(!r.Sales || len(a.Sales) == len(r.SKUs)) &&
-			len(a.OnHand) == len(r.Counts) &&
-			len(a.Bodies) == len(r.Keys)
-		if err == nil && a.Reason == ReasonNone && !complete {
-			err = fmt.Errorf("requested %d SKUs, received %d", len(r.SKUs), len(a.Exist))
-		}
-		return a.Reason, a.Leader, err
-	})
-	return a, err
-}
-
 // SearchReservations lists the matching open reservations of one shard, and retries until ctx ends. The error is an
 // *UnavailableError.
 func (d *Dispatcher) Open(ctx context.Context, r OpenRequest) (a OpenAnswer, err error) {
